@@ -12,8 +12,12 @@ export async function readUpgradeFacts(client: EngineClient, target: string): Pr
     readVolumes(client),
   ]);
   const { checkAdoption } = await import('../volume/adoption.ts');
+  const { readDefaultsFacts } = await import('./defaults/facts.ts');
+  const { changedDefaults } = await import('./defaults/risks.ts');
+  const hasWorkers = nodes.some(({ Spec }) => Spec.Role === 'worker');
   return {
     target,
+    changes: changedDefaults(await readDefaultsFacts(client, services, hasWorkers)),
     nodes: nodes.map(nodeOf),
     services: services.map(({ Spec: { Name, Mode, EndpointSpec } }) => ({
       name: Name,

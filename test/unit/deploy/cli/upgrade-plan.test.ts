@@ -10,6 +10,7 @@ const FACTS: UpgradeFacts = {
   nodes: [node('w1', 'worker'), node('m1', 'leader'), node('m3', 'manager'), node('m2', 'manager')],
   services: [{ name: 'web', replicas: 3, hasHostPorts: false }],
   volumeRisks: [],
+  changes: [],
 };
 
 const risksOf = (facts: Partial<UpgradeFacts>): string[] =>
