@@ -75,10 +75,10 @@ test('manual: the index names every page, and every page is in a group', (t) => 
   );
 });
 
-test('manual: only the page of upgrades speaks of earlier releases', (t) => {
+test('manual: no page speaks of releases that cannot share a cluster with this one', (t) => {
   t.deepEqual(
     WRITTEN.filter((page) => /(?<![\d.])0\.[1-5]\.0\b/.test(read(page))),
-    ['docs/guides/upgrades.md'],
+    [],
   );
 });
 
