@@ -8,7 +8,6 @@ export default ({ production }) => ({
         'deploy/bin/*.{ts,mjs}!',
         '{proto,deploy/package/manual}/generate.ts!',
         'deploy/demo/{check-machine,load}.ts!',
-        'deploy/console/live-page.ts!',
         'deploy/console/main.ts!',
         'test/**/*.{ts,mjs}',
       ],

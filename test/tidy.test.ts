@@ -99,7 +99,6 @@ const MODULES: Readonly<Record<string, Module>> = {
   ),
   'manager/observe/alerts/plan': rules('manager/observe/status/problems'),
   'manager/observe/feed': { packages: ['ws'] },
-  'manager/observe/dashboard': { packages: ['ws'] },
   agent: { sees: ['proto'] },
   'agent/task': pure(),
   'agent/session': { packages: X509 },

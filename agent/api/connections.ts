@@ -7,16 +7,10 @@ import type { EndpointConnections, NodeNetwork } from '../core/networks/node-net
 /** Route that reports this node's load balancer state for a service. Also served on workers. */
 export function connectionRoutes(net: Pick<NodeNetwork, 'endpointConnections'>): Route[] {
   return [
-    implement('GET /shoal/services/{id}/connections', async ({ ref }) => json(await connectionsOf(net, ref))),
+    implement('GET /shoal/services/{id}/connections', async ({ ref }) =>
+      json((await net.endpointConnections(ref)).map(viewOf)),
+    ),
   ];
-}
-
-/** Returns the tasks of a service in this node's load balancer, each with its number of open connections. */
-export async function connectionsOf(
-  net: Pick<NodeNetwork, 'endpointConnections'>,
-  serviceId: string,
-): Promise<ConnectionsView[]> {
-  return (await net.endpointConnections(serviceId)).map(viewOf);
 }
 
 function viewOf({ taskId, active, open }: EndpointConnections): ConnectionsView {

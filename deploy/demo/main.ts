@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util';
 import { messageOf } from '#proto/base/errors.ts';
 import { type LocalCluster, removeLocalCluster, startLocalCluster } from '../local/cluster.ts';
 import { consoleText, enableConsole } from '../local/console.ts';
-import { type LocalNode, METRICS_PORT } from '../local/daemon.ts';
+import type { LocalNode } from '../local/daemon.ts';
 import { Project } from './project.ts';
 import { type Report, reportOf, tableOf } from './report.ts';
 import { type Progress, Scenario } from './scenario.ts';
@@ -77,7 +77,6 @@ async function wholeRun(project: Project): Promise<{ cluster: LocalCluster; repo
 }
 
 async function play(scenario: Scenario, cluster: LocalCluster, screen: Screen): Promise<void> {
-  screen.say(`dashboard: ${dashboardUrl(cluster)}`);
   const observing = setInterval(() => void scenario.observe(), OBSERVE_EVERY_MS);
   try {
     await enableConsole(survivorOf(cluster));
@@ -102,10 +101,6 @@ function survivorOf(cluster: LocalCluster): LocalNode {
   return cluster.nodes[1] as LocalNode;
 }
 
-function dashboardUrl(cluster: LocalCluster): string {
-  return `http://${survivorOf(cluster).address}:${METRICS_PORT}/`;
-}
-
 async function invite(cluster: LocalCluster, project: Project): Promise<void> {
   const offer = await consoleText(survivorOf(cluster)).catch(
     (error: unknown) => `No console: ${messageOf(error)}`,
@@ -120,7 +115,6 @@ The cluster stays up until Ctrl-C. Try it:
   shoal volume ls
   shoal route ls
   curl --cacert ${project.rootFile} --resolve ${HOST}:443:${cluster.nodes[0]?.address} https://${HOST}/
-and watch it live: ${dashboardUrl(cluster)}
 
 ${offer}`);
 }

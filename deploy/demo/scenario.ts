@@ -5,7 +5,7 @@ import { callApi } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
 import type { EngineClient } from '../cli/engine-client.ts';
 import { clientOf, type LocalCluster } from '../local/cluster.ts';
-import { type LocalNode, METRICS_PORT, signalDaemon, startDaemon } from '../local/daemon.ts';
+import { type LocalNode, signalDaemon, startDaemon } from '../local/daemon.ts';
 import { journalSpec, readJournal } from './journal-service.ts';
 import type { LoadCounts } from './load.ts';
 import { LoadMeter } from './load-meter.ts';
@@ -103,16 +103,7 @@ export class Scenario implements AsyncDisposable {
   async observe(): Promise<Observation> {
     this.progress.observation = await this.#observer.look(SERVICE).catch(() => this.#observer.last);
     if (this.#meter !== undefined) this.progress.load = this.#meter.counts;
-    if (this.progress.load !== undefined) this.#showLoad(this.progress.load);
     return this.progress.observation;
-  }
-
-  /** Sends the load counters to all managers, whose dashboards show them. */
-  #showLoad({ sent, failed, versions }: LoadCounts): void {
-    for (const { address } of this.#managers()) {
-      const body = JSON.stringify({ sent, failed, versions });
-      fetch(`http://${address}:${METRICS_PORT}/load`, { method: 'POST', body }).catch(() => undefined);
-    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

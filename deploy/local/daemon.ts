@@ -25,7 +25,7 @@ export type ExitListener = (node: LocalNode, code: number | null, signal: NodeJS
 
 /** The daemon of this checkout. */
 export const SHOALD = join(import.meta.dirname, '..', 'bin', 'shoald');
-/** Port for metrics and dashboard, as in dockerd's documentation. */
+/** Port for metrics, as in dockerd's documentation. */
 export const METRICS_PORT = 9323;
 const START_WAIT_MS = 60_000;
 const STOP_WAIT_MS = 20_000;

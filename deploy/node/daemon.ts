@@ -1,5 +1,4 @@
 import { writeFileSync } from 'node:fs';
-import { connectionsOf } from '#agent/api/connections.ts';
 import { lazyBuildkit } from '#agent/buildkit/upgrade.ts';
 import { hostGatewaysOf } from '#agent/core/containers/bundle.ts';
 import { systemClock } from '#proto/base/clock.ts';
@@ -25,12 +24,13 @@ import { type DaemonLog, openLog } from './log.ts';
 import { type Machine, openContainerCore } from './machine.ts';
 import { keepMemorySmall } from './memory.ts';
 import type { MetricsRegistry } from './metrics.ts';
+import { serveMetrics } from './metrics-port.ts';
 import { requirePrograms } from './program-versions.ts';
 import { answerWatchdog, notifyServiceManager } from './service-manager.ts';
 import { STOP_CONTAINERS_SIGNAL, stopForShutdown, writePidFile } from './shutdown.ts';
 import { hostPortOf } from './swarm/addresses.ts';
 import { AttachableSwitch } from './swarm/attachable-switch.ts';
-import { LazySwarm, type LazySwarmModules } from './swarm/lazy-swarm.ts';
+import { LazySwarm } from './swarm/lazy-swarm.ts';
 import { PeersSwitch } from './swarm/peers-switch.ts';
 import { watchUncaught } from './uncaught.ts';
 
@@ -138,7 +138,8 @@ async function startNode(
   const api = { routes, lazyRoutes: () => swarm.routes(), permits: shared.permits, audit };
   stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ownCallerOf }, { log }));
   wholeApi.resolve(api);
-  await maybeServeDashboard(opts, { ...modules, swarm, scrape }, stack);
+  if (opts.metricsAddr !== undefined)
+    stack.use(await serveMetrics(hostPortOf(opts.metricsAddr), { scrape, permits: shared.permits, log }));
   stack.use(keepMemorySmall(log));
   return runningNode(opts, { machine, swarm, log }, stack.move());
 }
@@ -191,27 +192,4 @@ function scraperOf(
     observed ??= observe();
     return await (await observed).scrape();
   };
-}
-
-async function maybeServeDashboard(
-  opts: DaemonOpts,
-  {
-    scrape,
-    swarm,
-    machine,
-    permits,
-    log,
-  }: Omit<LazySwarmModules, 'wholeApi'> & {
-    readonly swarm: LazySwarm;
-    readonly scrape: () => Promise<string>;
-  },
-  stack: AsyncDisposableStack,
-): Promise<void> {
-  if (opts.metricsAddr === undefined) return;
-  const where = hostPortOf(opts.metricsAddr);
-  const { serveDashboard } = await import('./console/live-page.ts');
-  const feed = () => swarm.node?.manager?.feed;
-  const connections = (serviceId: string) => connectionsOf(machine.engine.modules.net, serviceId);
-  const modules = { metrics: scrape, feed, hostname: opts.hostname, connections };
-  stack.use(await serveDashboard(where, { ...modules, permits, log }));
 }

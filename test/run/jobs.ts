@@ -31,7 +31,7 @@ const TIERS: readonly Tier[] = [
   { paths: /^test\/e2e\//, budgetMs: 40_000, needsMachine: true },
   { paths: /^test\/sim\//, budgetMs: 70_000, needsMachine: false },
   {
-    paths: /^test\/integration\/manager\/(consensus|dashboard|store)\//,
+    paths: /^test\/integration\/manager\/(consensus|store)\//,
     budgetMs: 15_000,
     needsMachine: false,
   },

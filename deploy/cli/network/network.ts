@@ -1,13 +1,13 @@
 import { Command } from 'commander';
 import { ApiError, callApi } from '#proto/api/client.ts';
 import { invalid } from '#proto/base/errors.ts';
-import type { EndpointPath, PathFacts } from '#proto/text/service-paths.ts';
-import { servicePaths } from '#proto/text/service-paths.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson, printTable } from '../output.ts';
 import { HEADINGS, rowsOf } from '../route/text.ts';
+import type { EndpointPath, PathFacts } from './service-paths.ts';
+import { servicePaths } from './service-paths.ts';
 
 /** `shoal network …`. */
 export function networkCommand(): Command {

@@ -36,7 +36,7 @@ export interface DaemonOpts extends HostOpts {
   readonly labels: readonly string[];
   readonly addressPools: readonly AddressPool[];
   /**
-   * `host:port` that serves metrics and the live page without TLS. If absent, only the API's socket serves metrics.
+   * `host:port` that serves metrics without TLS. If absent, only the API's socket serves metrics.
    */
   readonly metricsAddr?: string;
   readonly hostname: string;

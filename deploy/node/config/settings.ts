@@ -132,7 +132,7 @@ const DAEMON: readonly Row[] = [
   ['tlscacert', '--tlscacert <file>', TEXT, 'certificates that clients must be signed by'],
   ['tlscert', '--tlscert <file>', TEXT, 'certificate of this engine'],
   ['tlskey', '--tlskey <file>', TEXT, 'key of this engine'],
-  ['metrics-addr', '--metrics-addr <host:port>', TEXT, 'serve metrics and the live page there, without TLS'],
+  ['metrics-addr', '--metrics-addr <host:port>', TEXT, 'serve metrics there, without TLS'],
   [
     'log-level',
     '-l, --log-level <level>',

@@ -17,7 +17,6 @@ import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open
 import { pacingFor } from '#manager/dispatcher/plan/pacing.ts';
 import { type LeaderDutyModules, leadWhenElected } from '#manager/features/duties.ts';
 import { afterTrial } from '#manager/leader/after-trial.ts';
-import { Feed } from '#manager/observe/dashboard/feed.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/observe/events/events.ts';
 import type { SharedEvents } from '#manager/observe/history/copies.ts';
 import { History } from '#manager/observe/history/history.ts';
@@ -99,7 +98,6 @@ export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
   readonly loads: RunningDispatcher['loads'];
   readonly requests: RunningDispatcher['requests'];
   readonly history: History;
-  readonly feed: Feed;
   readonly machine: StoreMachine;
   readonly ca: CaService;
   readonly identity: IdentitySource;
@@ -148,7 +146,6 @@ export async function startManager(
   const history = stack.use(
     new History(opts.historyDir, { ...modules, nodeId, store, consensus, loads, requests }),
   );
-  const feed = stack.use(new Feed({ clock, store, leader: () => consensus.leadership().leader?.nodeId }));
   stack.use(new ClusterEvents({ store, clock, tell: modules.onEvent }));
   stack.use(observeCluster({ store, consensus, metrics }));
   stack.use(observeAsLeader({ store, consensus, history, requests, metrics }));
@@ -168,7 +165,7 @@ export async function startManager(
     use: (resource) => void running.use(resource),
     ...{ nodeId, store, consensus, membership, storage, health, leadWatch },
     logs: new LogBroker({ store, dialer, clock, random }),
-    ...{ loads, requests, history, feed, machine, server, ca },
+    ...{ loads, requests, history, machine, server, ca },
     identity: modules.identity,
     addr: controlAddrOf(opts),
     [Symbol.asyncDispose]: () => running.disposeAsync(),

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { networkCommand } from '#deploy/cli/network/network.ts';
-import { type PathFacts, servicePaths } from '#proto/text/service-paths.ts';
+import { type PathFacts, servicePaths } from '#deploy/cli/network/service-paths.ts';
 
 const FACTS: PathFacts = {
   service: {

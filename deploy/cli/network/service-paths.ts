@@ -1,5 +1,5 @@
-import type { NetworkJson, ServiceJson, TaskJson } from '../api/docker.ts';
-import type { ConnectionsView } from '../api/node.ts';
+import type { NetworkJson, ServiceJson, TaskJson } from '#proto/api/docker.ts';
+import type { ConnectionsView } from '#proto/api/node.ts';
 
 /** Engine API data about a service and its tasks, nodes and networks. */
 export interface PathFacts {
