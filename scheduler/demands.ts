@@ -30,9 +30,9 @@ export class Demands {
   /** Returns the requirements of a task for its node, or the reason why they are invalid. */
   of({ serviceId, specVersion }: Pick<Task, 'serviceId' | 'specVersion'>): Demand | string {
     const key = revisionKey(serviceId, specVersion);
-    const demand = this.#byRevision.get(key) ?? this.#read(this.#facts.revision(serviceId, specVersion));
-    this.#byRevision.set(key, demand);
-    return demand;
+    return this.#byRevision.getOrInsertComputed(key, () =>
+      this.#read(this.#facts.revision(serviceId, specVersion)),
+    );
   }
 
   #read(revision: Revision | undefined): Demand | string {

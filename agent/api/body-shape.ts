@@ -46,8 +46,7 @@ const RENAMERS = new WeakMap<BodyShape, ReturnType<typeof fieldNames>>();
 
 function readObject(value: unknown, shape: BodyShape, at: string): JsonObject {
   if (!isObject(value)) throw mismatch(value, at, 'struct');
-  const rename = RENAMERS.get(shape) ?? fieldNames(Object.keys(shape));
-  RENAMERS.set(shape, rename);
+  const rename = RENAMERS.getOrInsertComputed(shape, () => fieldNames(Object.keys(shape)));
   const found = rename(value);
   const read = Object.entries(shape).flatMap(([field, kind]) => {
     const given = found[field];

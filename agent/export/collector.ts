@@ -4,6 +4,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import type { OutgoingReply, SendHttp } from '#proto/http/outgoing/send.ts';
+import { retryAfterMs } from '#proto/http/retry-after.ts';
 import type { ExportSettings, ExportSignal } from '#proto/types/settings/export.ts';
 
 /** `reason` is the same while a fault lasts. `detail` is the collector's text, for the daemon's log. */
@@ -67,7 +68,11 @@ function answerOf({ status, headers, body }: OutgoingReply, nowMs: number): Answ
   const failure = { reason: `status ${status}`, detail: text.slice(0, DETAIL_CHARS_MAX) };
   if (REJECTIONS.includes(status)) return { kind: 'rejected', ...failure };
   if (status < 200 || status > 299)
-    return { kind: 'failed', ...failure, waitMs: retryAfterMs(headers['retry-after'] ?? '', nowMs) };
+    return {
+      kind: 'failed',
+      ...failure,
+      waitMs: Math.min(retryAfterMs(headers['retry-after'], nowMs) ?? 0, RETRY_AFTER_MS_MAX),
+    };
   const count = rejectedCountIn(text);
   return count > 0
     ? { kind: 'rejected', ...failure, reason: 'a part is rejected', count }
@@ -79,12 +84,6 @@ function rejectedCountIn(text: string): number {
   const partial = isJsonObject(reply) && reply['partialSuccess'];
   if (!isJsonObject(partial)) return 0;
   return Math.floor(Number(partial['rejectedLogRecords'] ?? partial['rejectedDataPoints'])) || 0;
-}
-
-/** The header has seconds or a date (RFC 9110, section 10.2.3). */
-function retryAfterMs(header: string, nowMs: number): number {
-  const ms = /^\d+$/.test(header) ? Number(header) * 1_000 : Date.parse(header) - nowMs;
-  return ms > 0 ? Math.min(ms, RETRY_AFTER_MS_MAX) : 0;
 }
 
 /** Prefers the code of an error, because its message may name a port or address that changes. */

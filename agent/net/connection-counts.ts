@@ -27,8 +27,7 @@ export async function countByTask(
     byName.get(names.find((name) => byName.has(name)) ?? '');
   const targets = endpoints.map((endpoint) => connectionsTo(endpoint, sandboxOf(endpoint), context));
   const wanted = new Map<NamespaceId, Set<string>>();
-  for (const [namespace, address] of targets.flat())
-    wanted.set(namespace, (wanted.get(namespace) ?? new Set<string>()).add(address));
+  for (const [namespace, address] of targets.flat()) wanted.getOrInsert(namespace, new Set()).add(address);
   const counts = new Map<NamespaceId, ReadonlyMap<string, number> | undefined>();
   for (const [namespace, addresses] of wanted) counts.set(namespace, await count(namespace, addresses));
   // With local preference, an active task of another node may get no connections from this one.

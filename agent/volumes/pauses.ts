@@ -63,8 +63,7 @@ export class Pauses {
   readonly finish: StepRunner = async (job) => {
     const { id, pausesWith = [] } = job.operation;
     const key = `${id} ${pausesWith}`;
-    const meeting: Meeting = this.#meetings.get(key) ?? { jobs: new Map() };
-    this.#meetings.set(key, meeting);
+    const meeting: Meeting = this.#meetings.getOrInsertComputed(key, () => ({ jobs: new Map() }));
     meeting.jobs.set(job.volume.id, job);
     const { changes } = this.#modules.volumes();
     changes.notify();

@@ -46,13 +46,6 @@ export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-/** Returns a duration such as `0.4s` or `2m05s`. */
-export function elapsed(ms: number): string {
-  if (ms < 60_000) return `${(ms / 1_000).toFixed(1)}s`;
-  const seconds = Math.floor(ms / 1_000);
-  return `${Math.floor(seconds / 60)}m${String(seconds % 60).padStart(2, '0')}s`;
-}
-
 export function isAtTerminal(): boolean {
   return Boolean(process.stdin.isTTY && process.stdout.isTTY);
 }

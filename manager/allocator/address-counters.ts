@@ -65,8 +65,7 @@ class NetworkCounters implements AddressUsage {
 
   add({ id, createdAtMs }: Task, address: number, weight: number): void {
     const number = Math.floor(address / ADDRESSES_PER_PAGE);
-    const page = this.#pages.get(number) ?? new Uint32Array(ADDRESSES_PER_PAGE);
-    this.#pages.set(number, page);
+    const page = this.#pages.getOrInsertComputed(number, () => new Uint32Array(ADDRESSES_PER_PAGE));
     page[address % ADDRESSES_PER_PAGE] = this.#count(address) + weight;
     const isOlder = createdAtMs < this.#newestMs || (createdAtMs === this.#newestMs && id < this.#newestId);
     if (weight !== 1 || isOlder) return;

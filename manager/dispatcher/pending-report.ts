@@ -78,8 +78,10 @@ export class PendingReport {
 
   /** Adds task statuses of a node. The `stored` callbacks run once the statuses are in the log. */
   deliver(nodeId: NodeId, reports: Iterable<readonly [TaskId, TaskStatus]>, ...stored: (() => void)[]): void {
-    const delivery: StatusDelivery = this.#deliveries.get(nodeId) ?? { statuses: new Map(), stored: [] };
-    this.#deliveries.set(nodeId, delivery);
+    const delivery: StatusDelivery = this.#deliveries.getOrInsertComputed(nodeId, () => ({
+      statuses: new Map(),
+      stored: [],
+    }));
     for (const [taskId, status] of reports) merge(delivery.statuses, taskId, status);
     delivery.stored.push(...stored);
   }

@@ -28,10 +28,10 @@ export function placementCheckOf(task: TaskSpec): PlacementCheck {
   const platforms = withPinnedImage(task).placement?.platforms ?? [];
   const results = new Map<Node, boolean>();
   return (node) => {
-    const result =
-      results.get(node) ?? (meetsConstraints(node, constraints) && meetsPlatforms(node, platforms));
-    results.set(node, result);
-    return result;
+    return results.getOrInsertComputed(
+      node,
+      () => meetsConstraints(node, constraints) && meetsPlatforms(node, platforms),
+    );
   };
 }
 

@@ -22,8 +22,7 @@ export class TablesView extends Tables implements StoreView {
 
   cached<T extends object>(make: () => T): T {
     this.#cached ??= new Map();
-    const value = this.#cached.get(make) ?? make();
-    this.#cached.set(make, value);
+    const value = this.#cached.getOrInsertComputed(make, () => make());
     return value as T;
   }
 }

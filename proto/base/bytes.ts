@@ -11,8 +11,8 @@ export function parseByteSize(text: string): number | undefined {
 }
 
 /** Formats a byte count in Docker's units: `1.23MB`. */
-export function humanSize(bytes: number): string {
+export function humanSize(bytes: number, digits = 3): string {
   const units = ['B', 'kB', 'MB', 'GB', 'TB'];
   const power = bytes < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log10(bytes) / 3));
-  return `${Number((bytes / 1_000 ** power).toPrecision(3))}${units[power]}`;
+  return `${Number((bytes / 1_000 ** power).toPrecision(digits))}${units[power]}`;
 }

@@ -39,6 +39,28 @@ export function formatDurationOrDays(ms: number): string {
   return `${ms / size}${unit}`;
 }
 
+/** Formats nanoseconds as Go, and so Docker, does: `1m30s`, `1.5s`, `10ms`, `0s`. */
+export function goDuration(ns: number): string {
+  if (ns === 0) return '0s';
+  if (ns < 1_000) return `${ns}ns`;
+  if (ns < 1_000_000) return `${ns / 1_000}µs`;
+  if (ns < 1_000_000_000) return `${ns / 1_000_000}ms`;
+  const seconds = ns / 1_000_000_000;
+  const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor((seconds % 3600) / 60)];
+  const rest = `${Number((seconds % 60).toFixed(9))}s`;
+  if (hours > 0) return `${hours}h${minutes}m${rest}`;
+  return minutes > 0 ? `${minutes}m${rest}` : rest;
+}
+
+/** Formats a measured time: `0.4s`, `2m05s`, `1h02m03s`. */
+export function elapsed(ms: number): string {
+  if (ms < MINUTE_MS) return `${(Math.max(0, ms) / 1_000).toFixed(1)}s`;
+  const seconds = Math.floor(ms / 1_000);
+  const [hours, minutes] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60];
+  const two = (value: number): string => String(value).padStart(2, '0');
+  return `${hours > 0 ? `${hours}h${two(minutes)}` : minutes}m${two(seconds % 60)}s`;
+}
+
 /** RFC 3339 has no later time. A node can report one, on which `Date` would throw. */
 const LAST_MS = 253_402_300_799_999;
 

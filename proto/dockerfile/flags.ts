@@ -22,7 +22,7 @@ export function readFlags(
     const kind = Object.hasOwn(known, name) ? known[name] : undefined;
     if (kind === undefined) throw new Error(`unknown flag: --${name}${suggestion(name, Object.keys(known))}`);
     if (kind !== 'list' && found.has(name)) throw new Error(`duplicate flag specified: --${name}`);
-    found.set(name, [...(found.get(name) ?? []), flagValue(flag, equals, kind)]);
+    found.getOrInsert(name, []).push(flagValue(flag, equals, kind));
   }
   return {
     text: (name) => found.get(name)?.[0] || undefined,

@@ -1,3 +1,4 @@
+import { goDuration } from '../base/duration.ts';
 import type { HealthConfig } from '../image/health-config.ts';
 
 /*
@@ -18,24 +19,11 @@ export function quotedList(words: readonly string[]): string {
 /** Formats a health check like Go's `%q`. */
 export function quotedHealthcheck(config: HealthConfig): string {
   const { Test = [], Interval, Timeout, StartPeriod, StartInterval, Retries = 0 } = config;
-  const times = [Interval, Timeout, StartPeriod, StartInterval].map((ns) => goQuoted(duration(ns ?? 0)));
+  const times = [Interval, Timeout, StartPeriod, StartInterval].map((ns) => goQuoted(goDuration(ns ?? 0)));
   return `&{${[quotedList(Test), ...times, quotedChar(Retries)].join(' ')}}`;
 }
 
 function quotedChar(code: number): string {
   const printable = code >= 0x20 && code < 0x7f;
   return printable ? `'${String.fromCharCode(code)}'` : `'\\x${code.toString(16).padStart(2, '0')}'`;
-}
-
-/** Formats nanoseconds as a Go duration: `1m30s`, `1.5s`, `10ms`, `0s`. */
-export function duration(ns: number): string {
-  if (ns === 0) return '0s';
-  if (ns < 1_000) return `${ns}ns`;
-  if (ns < 1_000_000) return `${ns / 1_000}µs`;
-  if (ns < 1_000_000_000) return `${ns / 1_000_000}ms`;
-  const seconds = ns / 1_000_000_000;
-  const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor((seconds % 3600) / 60)];
-  const rest = `${Number((seconds % 60).toFixed(9))}s`;
-  if (hours > 0) return `${hours}h${minutes}m${rest}`;
-  return minutes > 0 ? `${minutes}m${rest}` : rest;
 }

@@ -28,7 +28,7 @@ function partsOf(pattern: string, isGreedy: boolean): string[] {
   return (pattern.match(/\\?./gsu) ?? []).map((part) => {
     if (part === '*') return isGreedy ? '[^\\n]*' : '[^\\n]*?';
     if (part === '?') return '[^\\n]';
-    if (!part.startsWith('\\')) return part.replace(/[\^$.+()[\]{}|]/, '\\$&');
+    if (!part.startsWith('\\')) return RegExp.escape(part);
     if (/^\\[*?\\}/]$/.test(part)) return part;
     throw new Error(`invalid pattern (${pattern}) in substitution: invalid escape '${part}'`);
   });

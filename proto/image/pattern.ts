@@ -35,9 +35,9 @@ export function patternPartAt(pattern: string, at: number): PatternPart | undefi
   if (char === '*') return { source: '[^/]*', end: at + 1 };
   if (char === '?') return { source: '[^/]', end: at + 1 };
   if (char === '[') return setOf(pattern, at);
-  if (char !== '\\') return { source: literal(char), end: at + 1 };
+  if (char !== '\\') return { source: RegExp.escape(char), end: at + 1 };
   const escaped = pattern[at + 1];
-  return escaped === undefined ? undefined : { source: literal(escaped), end: at + 2 };
+  return escaped === undefined ? undefined : { source: RegExp.escape(escaped), end: at + 2 };
 }
 
 /** A character or a range in a class. As in Go, `-` and `]` must be escaped to stand for themselves. */
@@ -63,10 +63,6 @@ function unescaped(char: string): string {
 
 function inSet(char: string): string {
   return /[\\\][^-]/.test(char) ? `\\${char}` : char;
-}
-
-function literal(char: string): string {
-  return char.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
 }
 
 /** Returns a regular expression that must match a whole text; undefined if the source is invalid. */

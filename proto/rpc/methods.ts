@@ -25,9 +25,7 @@ const known = new Map<ServiceName, readonly Method[]>();
 
 /** Returns the methods of a service, in the order of the .proto file. */
 export function methodsOf(service: ServiceName): readonly Method[] {
-  const methods = known.get(service) ?? readMethods(service);
-  known.set(service, methods);
-  return methods;
+  return known.getOrInsertComputed(service, () => readMethods(service));
 }
 
 function readMethods(service: ServiceName): Method[] {

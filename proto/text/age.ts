@@ -1,23 +1,25 @@
-const UNITS: readonly (readonly [string, number])[] = [
-  ['year', 365 * 86_400],
-  ['month', 30 * 86_400],
-  ['week', 7 * 86_400],
-  ['day', 86_400],
-  ['hour', 3_600],
-  ['minute', 60],
+const STEPS: readonly (readonly [limit: number, unitSeconds: number, word: string])[] = [
+  [60, 1, 'seconds'],
+  [3600, 60, 'minutes'],
+  [48 * 3600, 3600, 'hours'],
+  [14 * 86_400, 86_400, 'days'],
+  [60 * 86_400, 7 * 86_400, 'weeks'],
+  [2 * 365 * 86_400, 30 * 86_400, 'months'],
+  [Number.POSITIVE_INFINITY, 365 * 86_400, 'years'],
 ];
 
-/** Returns the time since `sinceMs` in Docker's words: `About a minute`, `3 hours`. */
+/** Returns the time since `sinceMs` in the words of `docker ps`: `3 minutes`, `About an hour`. */
 export function humanAge(sinceMs: number, nowMs: number): string {
-  const seconds = Math.max(0, Math.floor((nowMs - sinceMs) / 1_000));
+  const ms = nowMs - sinceMs;
+  const seconds = Math.floor(ms / 1000);
   if (seconds < 1) return 'Less than a second';
-  for (const [unit, size] of UNITS) {
-    const count = Math.floor(seconds / size);
-    if (count === 1 && (unit === 'minute' || unit === 'hour'))
-      return `About ${unit === 'hour' ? 'an' : 'a'} ${unit}`;
-    if (count >= 1) return `${count} ${unit}${count === 1 ? '' : 's'}`;
-  }
-  return `${seconds} second${seconds === 1 ? '' : 's'}`;
+  if (seconds === 1) return '1 second';
+  if (seconds >= 60 && seconds < 120) return 'About a minute';
+  const hours = Math.floor(ms / 3_600_000 + 0.5);
+  if (seconds >= 3600 && hours === 1) return 'About an hour';
+  const [, unit, word] = STEPS.find(([limit]) => seconds < limit) as (typeof STEPS)[number];
+  const count = word === 'hours' ? hours : Math.floor(seconds / unit);
+  return `${count} ${word}`;
 }
 
 /** Returns how long a stack has left, such as `in 3 days`; empty if it does not expire. */

@@ -1,5 +1,5 @@
 import type { RestoreTestResult } from '../api/restore-tests.ts';
-import { NS_PER_MS } from '../base/duration.ts';
+import { elapsed, NS_PER_MS } from '../base/duration.ts';
 import type { TestStage } from '../types/volumes/restore-test.ts';
 
 export const TEST_ACTIVITIES: Readonly<Record<TestStage, string>> = {
@@ -11,9 +11,7 @@ export const TEST_ACTIVITIES: Readonly<Record<TestStage, string>> = {
   removing: 'removing the temporary stack',
 };
 
-/** Returns a text such as `took 2m5s, with a check`. */
+/** Returns a text such as `took 2m05s, with a check`. */
 export function effortText({ Duration, HasCheck }: RestoreTestResult): string {
-  const seconds = Math.ceil(Duration / NS_PER_MS / 1_000);
-  const minutes = seconds < 60 ? '' : `${Math.floor(seconds / 60)}m`;
-  return `took ${minutes}${seconds % 60}s, ${HasCheck ? 'with' : 'without'} a check`;
+  return `took ${elapsed(Duration / NS_PER_MS)}, ${HasCheck ? 'with' : 'without'} a check`;
 }

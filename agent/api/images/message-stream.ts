@@ -1,3 +1,4 @@
+import { humanSize } from '#proto/base/bytes.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { type Reply, streamReply } from '#proto/http/types.ts';
 import type { Progress } from '../../core/image/progress.ts';
@@ -152,15 +153,7 @@ function bar(current: number, total: number): string {
   return `[${'='.repeat(filled)}>${' '.repeat(BAR_CHARS - filled)}] `;
 }
 
-const UNITS = ['B', 'kB', 'MB', 'GB', 'TB'];
-
-/** Formats a size like Docker: four significant digits and a unit. */
+/** Docker shows four significant digits here. */
 function size(bytes: number): string {
-  let value = bytes;
-  let unit = 0;
-  while (value >= 1000 && unit < UNITS.length - 1) {
-    value /= 1000;
-    unit += 1;
-  }
-  return `${Number(value.toPrecision(4))}${UNITS[unit]}`;
+  return humanSize(bytes, 4);
 }

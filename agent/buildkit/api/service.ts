@@ -59,8 +59,10 @@ export class BuildkitService {
     if (rights.isAdministrator)
       return { endpoint: this.#ofAdministrators, [Symbol.dispose]: () => undefined };
     const key = JSON.stringify([name, credential, rights, project]);
-    const open = this.#ofOthers.get(key) ?? { endpoint: this.#endpointFor(caller), uses: 0 };
-    this.#ofOthers.set(key, open);
+    const open = this.#ofOthers.getOrInsertComputed(key, () => ({
+      endpoint: this.#endpointFor(caller),
+      uses: 0,
+    }));
     open.uses += 1;
     const release = (): void => {
       open.uses -= 1;

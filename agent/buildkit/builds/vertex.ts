@@ -67,8 +67,7 @@ export class Vertex {
   /** Updates a line below the vertex, such as `transferring context:`. */
   progress(id: string, current: number, opts: { total?: number | undefined; isDone?: boolean } = {}): void {
     const nowMs = this.#clock.wallMs();
-    const line = this.#lines.get(id) ?? { started: this.#now(), sentAtMs: 0 };
-    this.#lines.set(id, line);
+    const line = this.#lines.getOrInsertComputed(id, () => ({ started: this.#now(), sentAtMs: 0 }));
     if (!opts.isDone && nowMs - line.sentAtMs < PROGRESS_PERIOD_MS) return;
     line.sentAtMs = nowMs;
     const timestamp = this.#now();

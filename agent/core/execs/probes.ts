@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
+import { goDuration, NS_PER_MS } from '#proto/base/duration.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import { timestamp } from '../containers/record.ts';
-import { goDuration } from '../durations.ts';
 import { connectToOwnPort } from '../linux/net/own-port.ts';
 import type { Execs } from './execs.ts';
 import type { HealthResult, Probe } from './health-state.ts';
@@ -49,7 +49,7 @@ async function answerOf(
   { clock, execs }: Modules,
 ): Promise<Answer> {
   const timeout = new AbortController();
-  const exceeded = `Health check exceeded timeout (${goDuration(probe.timeoutMs)})`;
+  const exceeded = `Health check exceeded timeout (${goDuration(probe.timeoutMs * NS_PER_MS)})`;
   const abortAfter = (ms: number): (() => void) =>
     timerWithoutStalls(clock, ms, () => timeout.abort(new Error(exceeded)));
   let cancel = abortAfter(probe.timeoutMs + START_SLACK_MS);

@@ -148,7 +148,7 @@ export function linkNamesById(containers: Pick<ContainerSet, 'all'>): Map<string
   const names = new Map<string, string[]>();
   for (const { spec } of containers.all())
     for (const { containerId, alias } of spec.links ?? [])
-      names.set(containerId, [...(names.get(containerId) ?? []), `${spec.name}/${alias}`]);
+      names.getOrInsert(containerId, []).push(`${spec.name}/${alias}`);
   return names;
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
+import { retryAfterMs } from '#proto/http/retry-after.ts';
 import type { RegistryAuth } from '../engine.ts';
 import { Authorizer, type Scope } from './auth.ts';
 import { type RegistryError, registryError } from './errors.ts';
@@ -74,15 +75,4 @@ export class RegistryRequests {
       await clock.sleep(waitMs, request.signal);
     }
   }
-}
-
-/**
- * Parses a `Retry-After` header, which has seconds or a date (RFC 9110 section 10.2.3), to milliseconds; undefined if
- * it is invalid.
- */
-export function retryAfterMs(header: string | undefined, nowMs: number): number | undefined {
-  if (header === undefined) return undefined;
-  if (/^\d+$/.test(header)) return Number(header) * 1000;
-  const date = Date.parse(header);
-  return Number.isNaN(date) ? undefined : Math.max(0, date - nowMs);
 }

@@ -36,10 +36,10 @@ export class PluginSet {
     const onActivated = (): void => {
       for (const listener of this.#listeners) listener();
     };
-    const plugin =
-      this.#byName.get(name) ?? new VolumePlugin({ name }, { clock, stopping, findFile, onActivated });
-    this.#byName.set(name, plugin);
-    return plugin;
+    return this.#byName.getOrInsertComputed(
+      name,
+      () => new VolumePlugin({ name }, { clock, stopping, findFile, onActivated }),
+    );
   }
 
   /** Throws NOT_FOUND if the plugin has no file. */

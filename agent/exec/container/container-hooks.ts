@@ -1,8 +1,8 @@
 import { type Clock, StopwatchWithoutStalls } from '#proto/base/clock.ts';
+import { goDuration, NS_PER_MS } from '#proto/base/duration.ts';
 import { preStopMsMax } from '#proto/types/defaults.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { HOOKS, type Hook } from '#proto/types/settings/task-table.ts';
-import { goDuration } from '../../core/durations.ts';
 import type { CommandOutcome, Containers, SingleCommand } from '../../core/engine.ts';
 import type { TaskContext } from '../executor.ts';
 import { oneLine, shortened } from './exit-reason.ts';
@@ -101,6 +101,6 @@ function failureOf(outcome: Exclude<CommandOutcome, { kind: 'succeeded' }>, limi
   const shown = output === '' ? '' : `: ${output}`;
   if (outcome.kind === 'unstarted') return `could not start${shown}`;
   if (outcome.kind === 'late')
-    return `was killed, because the hooks took more than ${goDuration(limitMs)}${shown}`;
+    return `was killed, because the hooks took more than ${goDuration(limitMs * NS_PER_MS)}${shown}`;
   return `exited with ${outcome.exitCode}${shown || ' and no output'}`;
 }

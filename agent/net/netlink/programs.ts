@@ -63,10 +63,9 @@ function trafficBody(index: number, handle: number, parent: number, info: number
 const loaded = new Map<PacketProgram['translatesTo'], number>();
 
 function programFor(version: PacketProgram['translatesTo']): number {
-  const descriptor =
-    loaded.get(version) ?? loadPacketProgram(translationProgram(version, ipBytes(TRANSLATED_PREFIX)));
-  loaded.set(version, descriptor);
-  return descriptor;
+  return loaded.getOrInsertComputed(version, () =>
+    loadPacketProgram(translationProgram(version, ipBytes(TRANSLATED_PREFIX))),
+  );
 }
 
 const NETLINK_ROUTE = 0;

@@ -137,8 +137,7 @@ export class ResticRun {
   #failsTooLong(request: string | undefined): boolean {
     if (request === undefined) return false;
     const nowMs = this.#stopwatch.elapsedMs;
-    const sinceMs = this.#failingSinceMs.get(request) ?? nowMs;
-    this.#failingSinceMs.set(request, sinceMs);
+    const sinceMs = this.#failingSinceMs.getOrInsertComputed(request, () => nowMs);
     return nowMs - sinceMs > this.#opts.patience.failingMsMax;
   }
 

@@ -23,9 +23,7 @@ const LEARN_MS_MAX = 3_000;
 const logins = new Map<string, KeptLogin>();
 
 export function keptLogin(context: string): KeptLogin {
-  const login = logins.get(context) ?? new CheckedLogin(context);
-  logins.set(context, login);
-  return login;
+  return logins.getOrInsertComputed(context, () => new CheckedLogin(context));
 }
 
 /** Whether to renew a login that is still valid. Where SSH is blocked, only one command a day waits for it. */

@@ -54,9 +54,7 @@ export class Packages implements Disposable {
   }
 
   fileFor(architecture: string): Promise<DebFile> {
-    const file = this.#files.get(architecture) ?? this.#provide(architecture);
-    this.#files.set(architecture, file);
-    return file;
+    return this.#files.getOrInsertComputed(architecture, () => this.#provide(architecture));
   }
 
   [Symbol.dispose](): void {

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
-import { elapsed, Terminal } from '../terminal.ts';
+import { elapsed } from '#proto/base/duration.ts';
+import { Terminal } from '../terminal.ts';
 
 const TICK_MS = 1_000;
 /** A log gets a line that differs only in its numbers this often. */

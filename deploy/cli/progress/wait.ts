@@ -1,7 +1,7 @@
 import type { Transport } from '#proto/api/client.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { elapsed } from '#proto/base/duration.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { elapsed } from '../terminal.ts';
 import { ProgressDisplay } from './display.ts';
 import { type ReaderOpts, type RetryClock, retryingReader } from './retry.ts';
 

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { RunView, ScheduleView } from '#proto/api/services.ts';
+import { elapsed } from '#proto/base/duration.ts';
 import { clientFor } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 
@@ -31,7 +32,7 @@ export function rowOf(run: RunView, zone: string, nowMs: number): string[] {
   return [
     localTime(run.Scheduled, zone),
     localTime(run.Started, zone),
-    duration(endedMs - Date.parse(run.Started)),
+    elapsed(endedMs - Date.parse(run.Started)),
     run.Result,
     run.Error ?? '',
   ];
@@ -40,13 +41,4 @@ export function rowOf(run: RunView, zone: string, nowMs: number): string[] {
 /** Returns the time on the clocks of a zone: `2026-03-29 03:00:00`. */
 function localTime(iso: string, timeZone: string): string {
   return new Date(iso).toLocaleString('sv-SE', { timeZone });
-}
-
-/** For example `1h02m03s` or `4s`. */
-function duration(ms: number): string {
-  const seconds = Math.max(0, Math.round(ms / 1_000));
-  const [hours, minutes] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60];
-  const two = (value: number): string => String(value).padStart(2, '0');
-  if (hours > 0) return `${hours}h${two(minutes)}m${two(seconds % 60)}s`;
-  return minutes > 0 ? `${minutes}m${two(seconds % 60)}s` : `${seconds}s`;
 }

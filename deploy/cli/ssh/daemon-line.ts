@@ -12,8 +12,7 @@ import { parseSshTarget, sshArguments, sshFailure, startSsh } from './ssh.ts';
 const relays = new Map<string, Promise<Relay>>();
 
 export async function connectBySsh(address: string): Promise<Duplex> {
-  const relay = relays.get(address) ?? relayTo(address);
-  relays.set(address, relay);
+  const relay = relays.getOrInsertComputed(address, () => relayTo(address));
   return await (await relay).connect();
 }
 

@@ -1,6 +1,7 @@
 import type { DeploymentStatusView, FailureView, ServiceProgressView } from '#proto/api/stacks.ts';
+import { elapsed } from '#proto/base/duration.ts';
 import type { DeploymentResult } from '#proto/types/deployment.ts';
-import { elapsed, harmless } from '../terminal.ts';
+import { harmless } from '../terminal.ts';
 import type { Row } from './board.ts';
 
 /** The status of a deployment, with the last lines of the task that has failed. */

@@ -68,7 +68,7 @@ function printDisks({ Nodes: disks, Missing }: ClusterDisks): void {
     ['NODE', 'SIZE', 'FREE', ...DISK_PARTS.map((part) => DISK_PART_NAMES[part].toUpperCase())],
     disks.map(({ Node, Size, Free, Parts }) => [
       Node,
-      ...[Size, Free, ...DISK_PARTS.map((part) => Parts[part])].map(humanSize),
+      ...[Size, Free, ...DISK_PARTS.map((part) => Parts[part])].map((bytes) => humanSize(bytes)),
     ]),
   );
   if (disks.length + Missing.length > 1) console.log('\nThe largest items of a node: shoal df NODE');

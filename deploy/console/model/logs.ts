@@ -124,7 +124,7 @@ function shownText(text: string): string {
 /** Splits a text so that the parts at odd places are the searched one, in any case. */
 export function splitAtMatches(text: string, searched: string): string[] {
   if (searched === '') return [text];
-  const parts = text.split(new RegExp(`(${searched.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')})`, 'i'));
+  const parts = text.split(new RegExp(`(${RegExp.escape(searched)})`, 'i'));
   return [...parts.slice(0, 2 * MATCHES_MAX), parts.slice(2 * MATCHES_MAX).join('')].filter(
     (part, at) => part !== '' || at < parts.length,
   );

@@ -48,8 +48,7 @@ export async function openSite({ script, preloads = [], styles }: SiteOpts): Pro
   return async (path, headers) => {
     const text = texts.get(path);
     if (text === undefined) return undefined;
-    const file = files.get(path) ?? fileOf(path, text);
-    files.set(path, file);
+    const file = files.getOrInsertComputed(path, () => fileOf(path, text));
     file.catch(() => files.delete(path));
     return replyOf(await file, headers);
   };

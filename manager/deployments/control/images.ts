@@ -116,9 +116,7 @@ function sharingLookups(images: ImageResolver): ImageResolver {
   return {
     resolve(reference, auth, signal, via) {
       const key = JSON.stringify([reference, auth]);
-      const lookup = lookups.get(key) ?? images.resolve(reference, auth, signal, via);
-      lookups.set(key, lookup);
-      return lookup;
+      return lookups.getOrInsertComputed(key, () => images.resolve(reference, auth, signal, via));
     },
   };
 }

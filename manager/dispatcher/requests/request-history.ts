@@ -154,8 +154,10 @@ export class RequestHistory implements RouteRequests {
   }
 
   #count(view: StoreView, id: ServiceId, tasks: readonly TaskRequests[]): void {
-    const recent = this.#recent.get(id) ?? new RequestPeriods(() => this.#modules.livenessClock.nowMs());
-    this.#recent.set(id, recent);
+    const recent = this.#recent.getOrInsertComputed(
+      id,
+      () => new RequestPeriods(() => this.#modules.livenessClock.nowMs()),
+    );
     for (const counts of tasks) recent.add(view.tasks.get(counts.taskId)?.specVersion ?? 0, counts);
   }
 

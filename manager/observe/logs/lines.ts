@@ -52,8 +52,7 @@ class OpenLines {
   }
 
   add(key: string, record: LogRecord): void {
-    const line = this.#lines.get(key) ?? { pieces: [], last: record, bytes: 0 };
-    this.#lines.set(key, line);
+    const line = this.#lines.getOrInsertComputed(key, () => ({ pieces: [], last: record, bytes: 0 }));
     // The data is copied, because a view would keep its whole message in memory.
     line.pieces.push(new Uint8Array(record.data));
     line.last = record;

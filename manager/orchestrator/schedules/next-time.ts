@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '#proto/base/duration.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS, NS_PER_MS } from '#proto/base/duration.ts';
 import { memoize } from '#proto/base/memoize.ts';
 import type { CronExpression } from './cron.ts';
 
@@ -25,7 +25,7 @@ function nextPassed(cron: CronExpression, zone: string, fromMs: number): number 
     const local = firstMatch(cron, startMs + offset);
     if (local === undefined) return undefined;
     if (offsetAt(zone, local - offset) === offset) return local - offset;
-    startMs = offsetChange(zone, startMs, local - offset);
+    startMs = offsetChange(zone, startMs);
   }
 }
 
@@ -49,7 +49,7 @@ function firstShownAt(zone: string, local: number): number {
   if (earlier + offsetAt(zone, earlier) === local) return earlier;
   const later = local - offsetAt(zone, local + DAY_MS);
   if (later + offsetAt(zone, later) === local) return later;
-  return offsetChange(zone, later, earlier);
+  return offsetChange(zone, later);
 }
 
 /** Returns the first local time from `from` on that matches. */
@@ -81,16 +81,23 @@ function timeOfDay({ hours, minutes }: CronExpression, from: number): number | u
   return undefined;
 }
 
-/** Cached, because creating a formatter is much slower than using it. The cache stays small: there are about 600 zones. */
-const formatterOf = memoize(
-  new Map<string, Intl.DateTimeFormat>(),
-  (timeZone) => new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }),
+/**
+ * Returns the IANA name of a zone, which may be given by an abbreviation such as `PST`. Cached, because creating a formatter is
+ * slow. The cache stays small: there are about 600 zones.
+ */
+const ianaNameOf = memoize(
+  new Map<string, string>(),
+  (timeZone) => new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone,
 );
+
+function zonedAt(zone: string, atMs: number): Temporal.ZonedDateTime {
+  return Temporal.Instant.fromEpochMilliseconds(atMs).toZonedDateTimeISO(ianaNameOf(zone));
+}
 
 /** Whether this is the name of a time zone, such as `Europe/Berlin`. */
 export function isTimeZone(name: string): boolean {
   try {
-    return formatterOf(name) !== undefined;
+    return zonedAt(name, 0) !== undefined;
   } catch {
     return false;
   }
@@ -98,25 +105,10 @@ export function isTimeZone(name: string): boolean {
 
 /** Returns the UTC offset of a zone at a time, in milliseconds: local time minus UTC. */
 function offsetAt(zone: string, atMs: number): number {
-  if (zone === 'UTC') return 0;
-  const parts = formatterOf(zone).formatToParts(atMs);
-  const name = parts.find(({ type }) => type === 'timeZoneName')?.value ?? '';
-  const [, sign, hours, minutes] = /^GMT([+-])(\d\d):(\d\d)/.exec(name) ?? [];
-  return (sign === '-' ? -1 : 1) * (Number(hours ?? 0) * 60 + Number(minutes ?? 0)) * MINUTE_MS;
+  return zonedAt(zone, atMs).offsetNanoseconds / NS_PER_MS;
 }
 
-/**
- * Returns the first minute after `fromMs` at which the zone's UTC offset has changed. `fromMs` and `toMs` must be whole
- * minutes with different offsets. If the offset changes several times between them, returns any of the changes.
- */
-function offsetChange(zone: string, fromMs: number, toMs: number): number {
-  const offset = offsetAt(zone, fromMs);
-  let before = fromMs;
-  let after = toMs;
-  while (after - before > MINUTE_MS) {
-    const middle = before + Math.floor((after - before) / 2 / MINUTE_MS) * MINUTE_MS;
-    if (offsetAt(zone, middle) === offset) before = middle;
-    else after = middle;
-  }
-  return after;
+/** Returns the next change of the zone's UTC offset after `fromMs`. */
+function offsetChange(zone: string, fromMs: number): number {
+  return zonedAt(zone, fromMs).getTimeZoneTransition('next')?.epochMilliseconds ?? Number.POSITIVE_INFINITY;
 }

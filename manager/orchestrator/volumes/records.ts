@@ -46,7 +46,7 @@ function usesInScope(view: StoreView, scope: Scope): Map<string, Use[]> {
   const byService = new Map([...scope.services].map((id) => [id, usesOf(view, id)]));
   const users = new Map(volumesInScope(view, scope).map(({ id }) => [id, new Set<ServiceId>()]));
   for (const [id, uses] of byService)
-    for (const name of uses.keys()) users.set(name, (users.get(name) ?? new Set<ServiceId>()).add(id));
+    for (const name of uses.keys()) users.getOrInsert(name, new Set()).add(id);
   const useOf = (id: ServiceId, name: string): Use | undefined => {
     if (!byService.has(id)) byService.set(id, usesOf(view, id));
     return byService.get(id)?.get(name);

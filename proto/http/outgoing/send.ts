@@ -4,6 +4,7 @@ import type { AgentOptions } from 'node:https';
 import { type Clock, systemClock, timerWithoutStalls } from '../../base/clock.ts';
 import { messageOf } from '../../base/errors.ts';
 import { SHOAL_VERSION } from '../../types/version.ts';
+import { retryAfterMs } from '../retry-after.ts';
 import { type ProxyOpts, proxyFor } from './proxies.ts';
 
 /* The daemon's requests to servers outside the cluster. Registries, whose bodies are streams, share `newAgent`. */
@@ -32,6 +33,8 @@ export interface OutgoingReply {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer<ArrayBuffer>;
+  /** The wait that the header `Retry-After` asks for. */
+  readonly retryAfterMs?: number | undefined;
 }
 
 /** Sends one request, and follows no redirect. Throws OutgoingError, or the reason of the signal. */
@@ -54,7 +57,10 @@ const TUNNEL_MS_MAX = 60_000;
 /** An agent takes about 50 ms to read its authorities, so the last ones are kept. */
 const AGENTS_MAX = 16;
 
-export function httpSender(proxies: ProxyOpts = {}, clock: Pick<Clock, 'timer'> = systemClock): SendHttp {
+export function httpSender(
+  proxies: ProxyOpts = {},
+  clock: Pick<Clock, 'timer' | 'wallMs'> = systemClock,
+): SendHttp {
   const agents = new Map<string, Agent>();
   const agentFor = ({ url: text, roots, client, keepsAlive: keepAlive = false }: OutgoingRequest): Agent => {
     const url = new URL(text);
@@ -77,11 +83,12 @@ export function httpSender(proxies: ProxyOpts = {}, clock: Pick<Clock, 'timer'> 
     const late = new AbortController();
     const cancel = timerWithoutStalls(clock, msMax, () => late.abort());
     try {
-      return await exchange(
+      const reply = await exchange(
         request,
         agentFor(request),
         signal ? AbortSignal.any([signal, late.signal]) : late.signal,
       );
+      return { ...reply, retryAfterMs: retryAfterMs(reply.headers['retry-after'], clock.wallMs()) };
     } catch (error) {
       signal?.throwIfAborted();
       if (late.signal.aborted) throw new OutgoingError('LATE', `no response within ${msMax / 1_000} s`);

@@ -39,8 +39,7 @@ export class TableChanger implements Disposable {
    * overlap.
    */
   async change(netns: string | undefined, messages: readonly Buffer[]): Promise<string | undefined> {
-    const socket = this.#sockets.get(netns) ?? openRequests(netns, NETLINK_NETFILTER);
-    this.#sockets.set(netns, socket);
+    const socket = this.#sockets.getOrInsertComputed(netns, () => openRequests(netns, NETLINK_NETFILTER));
     rawSocket.setOption(socket, SOL_SOCKET, SO_SNDBUFFORCE, TRANSACTION_BYTES_MAX);
     // The kernel executes the transaction within the call, and may block there until another transaction ends.
     await rawSocket.sendAside(socket, Buffer.concat([limit(BATCH.BEGIN), ...messages, limit(BATCH.END)]));

@@ -138,7 +138,5 @@ class Connection implements Disposable {
 }
 
 function cached(numbers: Map<string, number>, name: string, find: () => number): number {
-  const number = numbers.get(name) ?? find();
-  numbers.set(name, number);
-  return number;
+  return numbers.getOrInsertComputed(name, () => find());
 }

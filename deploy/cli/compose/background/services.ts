@@ -81,7 +81,7 @@ function dependsOn({ depends_on, deploy }: ComposeService, name: string): boolea
 /** Matches a name of the service where it stands for a host. The bare word says little: `celery beat` calls no service beat. */
 function hostPattern(project: Project, [name, { container_name, hostname }]: Entry): RegExp {
   const names = [name, container_name, hostname, serviceNameOf(project, name), `${project.stack}-${name}-1`];
-  const escaped = names.flatMap((each) => each?.replace(/\W/g, '\\$&') || []);
+  const escaped = names.flatMap((each) => (each ? RegExp.escape(each) : []));
   const host = String.raw`(?<![\w.-])(?:tasks\.)?(?:${escaped.join('|')})(?![\w.-])`;
   const forms = [
     String.raw`(?::\/\/|\w@)${host}`,

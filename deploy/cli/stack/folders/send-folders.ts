@@ -5,6 +5,7 @@ import { createGzip } from 'node:zlib';
 import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import { humanSize } from '#proto/base/bytes.ts';
+import { elapsed } from '#proto/base/duration.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { EntryType } from '#proto/image/tar-entry.ts';
 import { decodeFileName, pathOf } from '#proto/image/tar-entry.ts';
@@ -15,7 +16,6 @@ import type { Entry } from '../../compose/folders/entries.ts';
 import { linkOf, sizeOf, totalSizeOf } from '../../compose/folders/entries.ts';
 import type { Upload } from '../../compose/folders/places.ts';
 import { isUnknownRoute } from '../../engine-client.ts';
-import { elapsed } from '../../terminal.ts';
 import type { Board, Row } from '../board.ts';
 
 interface SendModules {

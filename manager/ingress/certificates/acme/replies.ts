@@ -1,4 +1,5 @@
 import { fieldOf, listIn, textIn } from '#proto/base/json.ts';
+import { retryAfterMs } from '#proto/http/retry-after.ts';
 import type { Advice } from '../../../orchestrator/certificates/renewal.ts';
 import { AcmeError } from './errors.ts';
 
@@ -93,19 +94,19 @@ export function nextPageOf({ headers }: Reply): string | undefined {
 export function errorOf(reply: Reply, nowMs: number): AcmeError {
   const { status, data } = reply;
   const { type: problem, detail } = problemOf(data) ?? { type: '', detail: `status ${status}` };
-  const retryAfterMs = retryAfterMsOf(reply, nowMs);
+  const waitMs = retryAfterMsOf(reply, nowMs);
   if (status === 429 || problem === 'rateLimited') {
-    const isGeneral = (retryAfterMs ?? Infinity) <= GENERAL_LIMIT_MS_MAX;
-    const details = { problem, retryAfterMs: retryAfterMs ?? GENERAL_LIMIT_MS_MAX, isGeneral };
+    const isGeneral = (waitMs ?? Infinity) <= GENERAL_LIMIT_MS_MAX;
+    const details = { problem, retryAfterMs: waitMs ?? GENERAL_LIMIT_MS_MAX, isGeneral };
     return new AcmeError('limited', `a rate limit of the CA is reached: ${detail}`, details);
   }
   if (status >= 400 && status < 500 && !PASSING_PROBLEMS.includes(problem))
-    return new AcmeError('refused', `the CA refuses: ${detail}`, { problem, retryAfterMs });
-  const kind = retryAfterMs === undefined ? 'unavailable' : 'limited';
+    return new AcmeError('refused', `the CA refuses: ${detail}`, { problem, retryAfterMs: waitMs });
+  const kind = waitMs === undefined ? 'unavailable' : 'limited';
   const isGeneral = status > 500;
   return new AcmeError(kind, `the CA is not available: ${detail}`, {
     problem,
-    retryAfterMs,
+    retryAfterMs: waitMs,
     isGeneral,
   });
 }
@@ -117,9 +118,7 @@ function problemOf(value: unknown): Problem | undefined {
   return detail === '' ? undefined : { type, detail };
 }
 
-/** The header has seconds or a date (RFC 9110, section 10.2.3). */
+/** A time that has passed asks for no wait of its own. */
 function retryAfterMsOf({ headers }: Reply, nowMs: number): number | undefined {
-  const text = textIn(headers, 'retry-after');
-  const ms = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - nowMs;
-  return ms >= 0 ? Math.ceil(ms) : undefined;
+  return retryAfterMs(textIn(headers, 'retry-after'), nowMs) || undefined;
 }

@@ -101,9 +101,9 @@ export class JsonApi {
     return this.#bodyOf(reply);
   }
 
-  #bodyOf({ status, headers, body }: OutgoingReply): unknown {
+  #bodyOf({ status, retryAfterMs, body }: OutgoingReply): unknown {
     const { company, tokenAdvice } = this.#dialect;
-    if (status === 429) throw this.#rateLimit(Number(headers['retry-after']));
+    if (status === 429) throw this.#rateLimit(retryAfterMs);
     const data = maybeParseJson(body.toString());
     if (!isJsonObject(data)) throw this.#unusable(`its response with status ${status} is not JSON`);
     const failure = this.#dialect.failureIn(data);
@@ -115,9 +115,9 @@ export class JsonApi {
     throw new DnsProviderError('refused', `${company} refuses the request: ${reason}`);
   }
 
-  #rateLimit(seconds: number): DnsProviderError {
+  #rateLimit(askedMs: number | undefined): DnsProviderError {
     const { company, rateLimitMs } = this.#dialect;
-    const waitMs = seconds > 0 ? Math.min(seconds * 1_000, RETRY_AFTER_MS_MAX) : rateLimitMs;
+    const waitMs = askedMs ? Math.min(askedMs, RETRY_AFTER_MS_MAX) : rateLimitMs;
     return new DnsProviderError('rate-limit', `the rate limit of ${company}'s API is reached`, waitMs);
   }
 

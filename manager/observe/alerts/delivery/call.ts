@@ -35,13 +35,17 @@ const REASONS: Readonly<Record<string, string>> = {
 export function httpCaller(sendHttp: SendHttp): CallReceiver {
   return async (call, signal) => {
     try {
-      const { status, headers } = await sendHttp({ ...call, msMax: CALL_MS_MAX, bytesMax: 0, signal });
+      const { status, retryAfterMs = 0 } = await sendHttp({
+        ...call,
+        msMax: CALL_MS_MAX,
+        bytesMax: 0,
+        signal,
+      });
       const failure = failureOf(status);
-      const seconds = Number(headers['retry-after']);
       return (
         failure && {
           ...failure,
-          ...(seconds > 0 && { retryAfterMs: Math.min(seconds * 1_000, RETRY_AFTER_MS_MAX) }),
+          ...(retryAfterMs > 0 && { retryAfterMs: Math.min(retryAfterMs, RETRY_AFTER_MS_MAX) }),
         }
       );
     } catch (error) {

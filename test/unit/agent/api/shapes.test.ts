@@ -1,10 +1,11 @@
 import test from 'ava';
-import { humanDuration, statusText } from '#agent/api/containers/container-list.ts';
+import { statusText } from '#agent/api/containers/container-list.ts';
 import { unixTimeNs } from '#agent/api/containers/container-streams.ts';
 import { streamFrame, streamMediaType } from '#agent/api/containers/frames.ts';
 import { DetachScanner, parseDetachKeys } from '#agent/api/containers/pump.ts';
 import type { Container } from '#agent/core/containers/container.ts';
 import { type ContainerRun, NEW_RUN } from '#agent/core/containers/record.ts';
+import { humanAge } from '#proto/text/age.ts';
 
 test('durations: formatted like docker ps', (t) => {
   const minute = 60_000;
@@ -23,7 +24,7 @@ test('durations: formatted like docker ps', (t) => {
     [100 * day, '3 months'],
     [800 * day, '2 years'],
   ];
-  for (const [ms, text] of words) t.is(humanDuration(ms), text);
+  for (const [ms, text] of words) t.is(humanAge(0, ms), text);
 });
 
 test('status: shows state, duration and health', (t) => {

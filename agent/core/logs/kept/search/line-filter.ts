@@ -16,7 +16,7 @@ const INTEGER = /^-?\d{1,100}$/;
 export function lineFilter({ text, pattern, ignoresCase = false, fields = [] }: LineConditions): LineFilter {
   const conditions = fields.map(parseFieldCondition);
   const filters = [
-    ...(text === undefined ? [] : [ignoresCase ? matching(escaped(text), true) : containing(text)]),
+    ...(text === undefined ? [] : [ignoresCase ? matching(RegExp.escape(text), true) : containing(text)]),
     // JSON writers escape none of these characters, so most lines need not be parsed. A fraction has several spellings.
     ...conditions.flatMap(({ operator, value }) =>
       operator === '=' && /^[\w .:-]+$/.test(value) && !/^-?\d+[.e]/i.test(value) ? [containing(value)] : [],
@@ -31,10 +31,6 @@ export function lineFilter({ text, pattern, ignoresCase = false, fields = [] }: 
   return (line) =>
     meetsAll(line) ||
     (line.bytes.includes('\x1b') && meetsAll({ ...line, bytes: withoutColours(line.bytes) }));
-}
-
-function escaped(text: string): string {
-  return text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 }
 
 function containing(text: string): LineFilter {

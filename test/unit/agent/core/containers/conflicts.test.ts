@@ -2,8 +2,8 @@ import test from 'ava';
 import { checkConflicts, checkModes, checkUserNamespace } from '#agent/core/containers/conflicts.ts';
 import type { EndpointConfig, HostConfig } from '#agent/core/containers/container-types.ts';
 import { parseCpuList } from '#agent/core/containers/settings.ts';
-import { goDuration } from '#agent/core/durations.ts';
 import type { ContainerConfig } from '#agent/core/image/container-config.ts';
+import { goDuration } from '#proto/base/duration.ts';
 import { checkLogOptions } from '#proto/logs/options.ts';
 
 function conflictOf(
@@ -54,13 +54,10 @@ test('CPU lists: numbers and ranges are parsed, other text is refused', (t) => {
 });
 
 test('durations: formatted like Go', (t) => {
-  t.deepEqual([400, 1500, 30_000, 90_000, 3_600_000].map(goDuration), [
-    '400ms',
-    '1.5s',
-    '30s',
-    '1m30s',
-    '1h0m0s',
-  ]);
+  t.deepEqual(
+    [400, 1500, 30_000, 90_000, 3_600_000].map((ms) => goDuration(ms * 1e6)),
+    ['400ms', '1.5s', '30s', '1m30s', '1h0m0s'],
+  );
 });
 
 test('log options: refused if the driver does not have them', (t) => {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { nextPage, RegistryClient } from '#agent/core/registry/client.ts';
 import { type HttpRequest, type HttpResponse, mayShareCredentials } from '#agent/core/registry/http.ts';
-import { retryAfterMs } from '#agent/core/registry/requests.ts';
+import { retryAfterMs } from '#proto/http/retry-after.ts';
 
 type Answer = readonly [status: number, headers?: HttpResponse['headers'], body?: string];
 

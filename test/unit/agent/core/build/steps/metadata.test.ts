@@ -1,14 +1,15 @@
 import test from 'ava';
 import { applyChanges } from '#agent/core/build/changes.ts';
 import { destinationIn, workdirIn } from '#agent/core/build/steps/workdir.ts';
+import { goDuration } from '#proto/base/duration.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { duration, goQuoted, quotedHealthcheck, quotedList } from '#proto/dockerfile/format.ts';
+import { goQuoted, quotedHealthcheck, quotedList } from '#proto/dockerfile/format.ts';
 
 test("history: values have the format of Go's fmt package", (t) => {
   t.is(goQuoted('a "b"\n'), '"a \\"b\\"\\n"');
   t.is(quotedList(['a', 'b c']), '["a" "b c"]');
   t.is(quotedList([]), '[]');
-  t.deepEqual([0, 5, 5_000, 1_500_000, 1_500_000_000, 90e9, 3600e9, 5400.5e9].map(duration), [
+  t.deepEqual([0, 5, 5_000, 1_500_000, 1_500_000_000, 90e9, 3600e9, 5400.5e9].map(goDuration), [
     '0s',
     '5ns',
     '5µs',
