@@ -12,7 +12,7 @@ import {
 import { systemClock } from '#proto/base/clock.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { addressOf, hostAndPort } from '#proto/http/hosts.ts';
-import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
+import { API_MINOR_OF_ALL_RELEASES, releaseOf, whyNoNeighbour } from '#proto/types/version.ts';
 import type { Endpoint, TlsSettings } from './endpoint.ts';
 import { connectBySsh } from './ssh/daemon-line.ts';
 import { parseSshTarget } from './ssh/ssh.ts';
@@ -52,6 +52,8 @@ export interface KeptLogin {
 const CONNECT_MS_MAX = 5_000;
 const NOTABLE_WAIT_MS = 500;
 const SWITCHING_PROTOCOLS = 101;
+/** These tell which release a daemon runs, so they work with every release. */
+const IDENTIFYING_PATHS = ['/_ping', '/version', '/info'];
 const API_VERSION = `1.${API_MINOR_OF_ALL_RELEASES}`;
 
 /** A client for the Engine API over a Unix socket, TCP, TLS or SSH, used by all of Shoal's tools. */
@@ -112,6 +114,7 @@ export class EngineClient {
   /** Returns the response body as a stream after the headers have arrived. */
   async open(method: string, path: string, opts: CallOpts = {}): Promise<IncomingMessage> {
     const response = await this.#send(method, path, opts);
+    if (!IDENTIFYING_PATHS.includes(path)) refuseOtherRelease(method, response);
     const status = response.statusCode ?? 500;
     if (status < 400) return response;
     throw new ApiError(status, messageOf(await readBodyText(response), status));
@@ -175,6 +178,14 @@ export class EngineClient {
       else send();
     });
   }
+}
+
+/** Throws FAILED_PRECONDITION if the response is from a daemon that is more than one release away. */
+function refuseOtherRelease(method: string, response: IncomingMessage): void {
+  const why = whyNoNeighbour('the daemon', releaseOf(String(response.headers['server'])));
+  if (why === undefined) return;
+  response.destroy();
+  throw refused(method === 'GET' ? why : `${why}. The daemon may have carried out the request`);
 }
 
 type Target =

@@ -25,7 +25,7 @@ export interface CertifyModules extends IssuerModules {
  */
 export async function signNodeCertificate(
   cluster: Pick<Cluster, 'id' | 'spec' | 'rootCa' | 'rootRotation'>,
-  node: Pick<Subject, 'nodeId' | 'role' | 'isOldRelease'>,
+  node: Pick<Subject, 'nodeId' | 'role'>,
   request: { readonly csr: string; readonly key: KeyObject },
   modules: CertifyModules,
 ): Promise<IssuedCertificate> {

@@ -1,7 +1,7 @@
 import { createHash, createPublicKey, type KeyObject, webcrypto } from 'node:crypto';
 import { HOUR_MS } from '#proto/base/duration.ts';
 import { invalid, messageOf, refused } from '#proto/base/errors.ts';
-import { BACKDATED_FOR_OLD_NODES_MS, BACKDATED_MS, keyDigest } from '#proto/rpc/certificates.ts';
+import { BACKDATED_MS, keyDigest } from '#proto/rpc/certificates.ts';
 import { base36 } from '#proto/rpc/join-token.ts';
 import { roleName } from '#proto/rpc/tls.ts';
 import type { PeerIdentity } from '#proto/rpc/types.ts';
@@ -26,8 +26,6 @@ export interface IssuedCertificate {
 /** Content of a certificate. */
 export interface Subject extends PeerIdentity {
   readonly lifetimeMs: number;
-  /** The node runs a release before 0.4.0. */
-  readonly isOldRelease?: boolean | undefined;
 }
 
 /**
@@ -78,12 +76,11 @@ export async function issueCertificate(
   const nowMs = modules.clock.wallMs();
   const lifetimeMs = Math.max(subject.lifetimeMs, LIFETIME_MS_MIN);
   const expiresAtMs = Math.min(nowMs + lifetimeMs, issuer.expiresAtMs);
-  const backdatedMs = subject.isOldRelease ? BACKDATED_FOR_OLD_NODES_MS : BACKDATED_MS;
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serialNumber(modules.random),
     subject: [{ O: [subject.clusterId] }, { OU: [roleName(subject.role)] }, { CN: [subject.nodeId] }],
     issuer: issuer.name,
-    notBefore: new Date(Math.max(0, nowMs - backdatedMs)),
+    notBefore: new Date(Math.max(0, nowMs - BACKDATED_MS)),
     notAfter: new Date(expiresAtMs),
     publicKey,
     ...issuer.signer,

@@ -1,5 +1,5 @@
 import type { KeyObject } from 'node:crypto';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { GetRootCaReply, IssueCertificateReply, IssueCertificateRequest } from '#proto/gen/shoal.ts';
 import { keyDigest } from '#proto/rpc/certificates.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
@@ -7,7 +7,7 @@ import type { CallInfo, Implementation, RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Node } from '#proto/types/objects.ts';
 import type { NodeAvailability, NodeRole } from '#proto/types/states.ts';
-import { engineVersionOf, isOlderEngine } from '#proto/types/version.ts';
+import { engineVersionOf, whyNoNeighbour } from '#proto/types/version.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { refuseOldManager } from '../store/releases.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
@@ -30,8 +30,6 @@ const AVAILABILITIES: readonly string[] = ['active', 'pause', 'drain'] satisfies
 
 /** Release assumed for a joining node that does not report its release; all later releases report it. */
 const UNNAMED_RELEASE = '0.2.0';
-/** The first release whose nodes can handle certificates that are backdated by `BACKDATED_MS`. */
-const BACKDATED_SINCE = '0.4.0';
 
 /**
  * The cluster's certificate authority, on every manager: followers forward requests to the leader, which stores the
@@ -110,12 +108,13 @@ export class CaService implements Implementation<'Ca'> {
     const nodeId = nodeIdOf(key);
     // The node repeats its request because it did not receive the first answer.
     if (this.#modules.store.view().nodes.get(nodeId)) return await this.#renew(request, nodeId);
-    const engineVersion = engineVersionOf(request.release || UNNAMED_RELEASE);
-    if (role === 'manager') refuseOldManager(engineVersion, 'this node', this.#modules.store.view());
-    const isOldRelease = isOlderEngine(engineVersion, BACKDATED_SINCE);
+    const why = whyNoNeighbour('this node', request.release || UNNAMED_RELEASE);
+    if (why !== undefined) throw refused(why);
+    if (role === 'manager')
+      refuseOldManager(engineVersionOf(request.release), 'this node', this.#modules.store.view());
     const issued = await signNodeCertificate(
       cluster,
-      { nodeId, role, isOldRelease },
+      { nodeId, role },
       { csr: request.csr, key },
       this.#modules,
     );
@@ -146,19 +145,11 @@ export class CaService implements Implementation<'Ca'> {
   ): Promise<IssueCertificateReply> {
     const cluster = this.#cluster();
     const key = await requestedKey(request.csr);
-    const isOldRelease = this.#runsOldRelease(nodeId);
     const issue = (role: NodeRole): Promise<IssuedCertificate> =>
-      signNodeCertificate(cluster, { nodeId, role, isOldRelease }, { csr: request.csr, key }, this.#modules);
+      signNodeCertificate(cluster, { nodeId, role }, { csr: request.csr, key }, this.#modules);
     const issued = await renew(nodeId, issue, this.#modules);
     this.#modules.log.info('certificate renewed', { node: nodeId, role: issued.role });
     return reply(cluster, nodeId, issued.role, issued);
-  }
-
-  /** A node that has not reported its engine version yet is treated as running an old release. */
-  #runsOldRelease(nodeId: NodeId): boolean {
-    if (nodeId === this.#modules.nodeId) return false;
-    const version = this.#modules.store.view().nodes.get(nodeId)?.description?.engine.version;
-    return version === undefined || isOlderEngine(version, BACKDATED_SINCE);
   }
 
   #cluster(): Cluster {

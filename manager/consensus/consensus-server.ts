@@ -278,6 +278,8 @@ export class ConsensusServer implements AsyncDisposable {
         return this.#loop.read(message.id);
       case 'request':
         return void this.#answer(message.id, message.request);
+      case 'releases':
+        return this.#transport?.setReleases(message.releases);
       case 'leader-grace':
         return this.#timeouts.setLeaderGrace(message.graceMs, message.heartbeatMs);
       default:

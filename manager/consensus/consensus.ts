@@ -99,6 +99,8 @@ export interface Membership {
    * closes its connections. If all followers use this grace period, the leader sends heartbeats only every `heartbeatMs`.
    */
   setLeaderGrace(graceMs: number, heartbeatMs?: number): void;
+  /** Sets the releases that the managers have last reported, by node id. Those more than one release away are refused. */
+  setReleases(releases: ReadonlyMap<string, string>): void;
   /** Whether this manager was removed from the group. */
   isRemoved(): boolean;
   /**

@@ -63,6 +63,7 @@ export type ToServer =
   | { readonly kind: 'read'; readonly id: number }
   | { readonly kind: 'request'; readonly id: number; readonly request: Request }
   | { readonly kind: 'leader-grace'; readonly graceMs: number; readonly heartbeatMs: number }
+  | { readonly kind: 'releases'; readonly releases: ReadonlyMap<string, string> }
   | SnapshotToServer;
 
 export type SnapshotToServer =

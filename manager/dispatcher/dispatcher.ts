@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
@@ -20,6 +20,7 @@ import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import { type NodeId, newId, type ServiceId, type TaskId } from '#proto/types/ids.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
+import { releaseOf, whyNoNeighbour } from '#proto/types/version.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession } from './agent-session.ts';
 import { clusterInfoFor, clusterInfoTouched } from './cluster-info.ts';
@@ -132,6 +133,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     const nodeId = call.peer?.nodeId;
     if (nodeId === undefined) throw new ShoalError('UNAUTHENTICATED', 'a session needs a certificate');
     const { description, known, movesItself } = await this.#hello(messages);
+    this.#checkRelease(description);
     const isCurrent = await this.#barrier.pass(BARRIER_MS_MAX);
     call.signal.throwIfAborted();
     if (this.#stopped) throw new ShoalError('UNAVAILABLE', 'this manager is stopping');
@@ -169,6 +171,12 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       resumed: Boolean(sent),
     });
     return session;
+  }
+
+  /** The code is none that tells a node that it was removed. */
+  #checkRelease({ hostname, engine }: NodeDescription): void {
+    const why = whyNoNeighbour(`node ${hostname}`, releaseOf(engine.version));
+    if (why !== undefined) throw refused(why);
   }
 
   async #hello(

@@ -5,8 +5,8 @@ import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
  * accepted even if the node's clock is behind or the issuer's is ahead.
  */
 export const BACKDATED_MS = 30 * 365 * 86_400_000;
-/** Like `BACKDATED_MS`, but short for nodes before 0.4.0: they renew halfway through validity, backdating included. */
-export const BACKDATED_FOR_OLD_NODES_MS = 3_600_000;
+/** Releases up to 0.6.0 have issued some certificates, which nodes may still have, with this time instead. */
+const BACKDATED_BRIEFLY_MS = 3_600_000;
 
 /** Returns when a node's certificate was issued, by the clock of its issuer. */
 export function issuedAtMs({
@@ -16,7 +16,7 @@ export function issuedAtMs({
   readonly fromMs: number;
   readonly untilMs: number;
 }): number {
-  return fromMs + (untilMs - fromMs > BACKDATED_MS ? BACKDATED_MS : BACKDATED_FOR_OLD_NODES_MS);
+  return fromMs + (untilMs - fromMs > BACKDATED_MS ? BACKDATED_MS : BACKDATED_BRIEFLY_MS);
 }
 
 /** Returns all certificates in a PEM text. */

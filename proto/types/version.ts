@@ -22,6 +22,33 @@ export function isOlder(a: string, b: string): boolean {
   return index >= 0 && (left[index] as number) < (right[index] ?? 0);
 }
 
+/** Whether `later` is the same release as `earlier` or the next one, apart from patches. */
+export function followsDirectly(earlier: string, later: string): boolean {
+  const [[major = 0, minor = 0], [nextMajor = 0, nextMinor = 0]] = [earlier, later].map((release) =>
+    release.split('.').map(Number),
+  ) as [number[], number[]];
+  return nextMajor === major ? nextMinor - minor <= 1 : nextMajor === major + 1 && nextMinor === 0;
+}
+
+/** Returns the release after this one, without its patch number. */
+export function nextReleaseOf(release: string): string {
+  const [major = 0, minor = 0] = release.split('.').map(Number);
+  return `${major}.${minor + 1}`;
+}
+
+/**
+ * Returns why this program cannot work with another one, which `subject` names. Only two successive releases understand each
+ * other. Undefined also if the release is unknown.
+ */
+export function whyNoNeighbour(subject: string, release: string | undefined): string | undefined {
+  if (release === undefined || release === SHOAL_VERSION) return undefined;
+  const [earlier, later] = isOlder(release, SHOAL_VERSION)
+    ? [release, SHOAL_VERSION]
+    : [SHOAL_VERSION, release];
+  if (followsDirectly(earlier, later)) return undefined;
+  return `${subject} runs Shoal ${release}, which cannot work with ${SHOAL_VERSION}: upgrade one release at a time, and first bring all nodes and clients to ${nextReleaseOf(earlier)}`;
+}
+
 /** A feature that a stored value uses, and the oldest release that can read it. */
 export interface Need {
   readonly release: string;

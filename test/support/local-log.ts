@@ -156,6 +156,8 @@ export class LocalLog implements Consensus, RaftLog, Membership {
   /** The only member stays leader anyway. */
   setLeaderGrace(): void {}
 
+  setReleases(): void {}
+
   async status(): Promise<ConsensusStatus> {
     const index = this.entries.at(-1)?.index ?? 0;
     return {

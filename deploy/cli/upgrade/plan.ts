@@ -1,4 +1,4 @@
-import { isOlder } from '#proto/types/version.ts';
+import { followsDirectly, isOlder, nextReleaseOf } from '#proto/types/version.ts';
 import type { Finding } from '../findings/finding.ts';
 import { checkNode } from '../findings/node-checks.ts';
 
@@ -95,13 +95,9 @@ function serviceRisks(services: readonly UpgradeService[]): Finding[] {
 /** Returns why a release cannot follow another. Only two successive releases can run in one cluster. */
 export function whyNoUpgrade(release: string, target: string): string | undefined {
   if (isOlder(target, release)) return `it runs ${release}, which is newer than the package, ${target}`;
-  const [[major = 0, minor = 0], [nextMajor = 0, nextMinor = 0]] = [release, target].map((each) =>
-    each.split('.').map(Number),
-  ) as [number[], number[]];
-  const follows = nextMajor === major ? nextMinor - minor <= 1 : nextMajor === major + 1 && nextMinor === 0;
-  return follows
+  return followsDirectly(release, target)
     ? undefined
-    : `it runs ${release}, and ${target} would skip a release: upgrade to ${major}.${minor + 1} first`;
+    : `it runs ${release}, and ${target} would skip a release: upgrade to ${nextReleaseOf(release)} first`;
 }
 
 /**

@@ -43,6 +43,7 @@ import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#prot
 import type { NodeId } from '#proto/types/ids.ts';
 import { raiseManagerPriority } from '../manager-priority.ts';
 import { formatHostPort, type HostPort } from './addresses.ts';
+import { followManagerReleases } from './manager-releases.ts';
 import { followSnapshotPolicy } from './snapshot-policy.ts';
 
 export interface ManagerOpts {
@@ -137,6 +138,7 @@ export async function startManager(
   );
   stack.use(followSnapshotPolicy({ store, storage }));
   stack.use(followLeaderGrace({ store, membership }));
+  stack.use(followManagerReleases({ store, membership }));
   await writeFirst(opts.beginning, { store, consensus }, signal);
   const { nodeId } = opts;
   const dispatcher = stack.use(

@@ -255,6 +255,10 @@ export class MembershipClient implements Membership {
     this.#connection.post({ kind: 'leader-grace', graceMs, heartbeatMs });
   }
 
+  setReleases(releases: ReadonlyMap<string, string>): void {
+    this.#connection.post({ kind: 'releases', releases });
+  }
+
   isRemoved(): boolean {
     return this.#isRemoved;
   }

@@ -10,7 +10,7 @@ import { decodeFrame, encodeFrame, messageFromWire, refusalFrame } from './wire.
 
 export interface IncomingModules {
   /** Admits the sender of the first batch on a line. Throws if it may not connect. */
-  readonly welcome: (sender: Peer, line: IncomingLine) => void;
+  readonly welcome: (sender: Peer, release: string, line: IncomingLine) => void;
   /** Throws if member `from` may not send a snapshot over this line. */
   readonly admitSnapshot: (from: number, line: IncomingLine) => void;
   readonly received: (messages: readonly Message[]) => void;
@@ -78,7 +78,7 @@ export class IncomingLine implements LineEvents {
   #welcome(batch: RaftBatch): Peer {
     if (!batch.sender) throw invalid('the first batch on a Raft connection must name its sender');
     const sender = peerFromWire(batch.sender);
-    this.#modules.welcome(sender, this);
+    this.#modules.welcome(sender, batch.release, this);
     this.#sender = sender;
     return sender;
   }

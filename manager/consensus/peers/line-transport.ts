@@ -1,12 +1,13 @@
 import { type Message, MessageType } from 'raft-ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { LineDialer, LineServer } from '#proto/rpc/line.ts';
 import type { Peer } from '../log/membership.ts';
 import { IncomingLine } from './incoming-line.ts';
 import { PeerLine } from './peer-line.ts';
+import { PeerReleases } from './peer-releases.ts';
 import { sendSnapshot } from './snapshot-transfer.ts';
 import { REMOVED_MESSAGE, type Transport, type TransportEvents } from './transport.ts';
 
@@ -36,6 +37,9 @@ export class LineTransport implements Transport {
   readonly #incoming = new Map<number, IncomingLine>();
   readonly #snapshots = new Map<number, AbortController>();
   readonly #ending = new Set<Promise<void>>();
+  readonly #releases = new PeerReleases();
+  /** The members that get no messages because of their release. */
+  readonly #refused = new Set<number>();
   #stopped = false;
 
   constructor(self: Peer, events: TransportEvents, modules: LineTransportModules) {
@@ -43,7 +47,7 @@ export class LineTransport implements Transport {
     this.#events = events;
     this.#modules = modules;
     const incoming = {
-      welcome: (sender: Peer, line: IncomingLine) => this.#welcome(sender, line),
+      welcome: (sender: Peer, release: string, line: IncomingLine) => this.#welcome(sender, release, line),
       admitSnapshot: (from: number, line: IncomingLine) => this.#admitSnapshot(from, line),
       received: (messages: readonly Message[]) => {
         if (!this.#stopped) events.received(messages);
@@ -57,6 +61,7 @@ export class LineTransport implements Transport {
 
   send(message: Message): void {
     if (this.#stopped) return;
+    if (this.#refused.has(message.to)) return this.#events.unreachable(message.to);
     if (message.type === MessageType.Snap) return this.#sendSnapshot(message);
     const line = this.#lineTo(message.to);
     if (line === undefined) this.#events.unreachable(message.to);
@@ -119,6 +124,14 @@ export class LineTransport implements Transport {
     this.#incoming.get(raftId)?.refuse(new ShoalError('FORBIDDEN', REMOVED_MESSAGE));
   }
 
+  setReleases(releases: ReadonlyMap<string, string>): void {
+    this.#releases.setStored(releases);
+    for (const [raftId, line] of this.#incoming) {
+      const why = this.#releases.whyRefused(line.nodeId);
+      if (why !== undefined) line.refuse(this.#refuse(raftId, why));
+    }
+  }
+
   #endLine(raftId: number): void {
     const line = this.#outgoing.get(raftId);
     if (line === undefined) return;
@@ -155,7 +168,8 @@ export class LineTransport implements Transport {
     if (!this.#stopped) this.#events.snapshotSent(to, ok);
   }
 
-  #welcome(sender: Peer, line: IncomingLine): void {
+  #welcome(sender: Peer, release: string, line: IncomingLine): void {
+    this.#releases.announce(line.nodeId, release);
     this.#admit(sender, line);
     this.introduce(sender);
     this.#incoming.get(sender.raftId)?.end();
@@ -174,6 +188,16 @@ export class LineTransport implements Transport {
       throw new ShoalError('UNAUTHENTICATED', message);
     }
     this.#events.admit(sender);
+    const why = this.#releases.whyRefused(nodeId);
+    if (why === undefined) return void this.#refused.delete(sender.raftId);
+    throw this.#refuse(sender.raftId, why);
+  }
+
+  #refuse(raftId: number, why: string): ShoalError {
+    if (!this.#refused.has(raftId))
+      this.#modules.log.error('a manager is refused for its release', { reason: why });
+    this.#refused.add(raftId);
+    return refused(why);
   }
 
   #admitSnapshot(from: number, line: IncomingLine): void {

@@ -6,6 +6,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Line, LineDialer } from '#proto/rpc/line.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Peer } from '../log/membership.ts';
 import { encodeBatch } from './batch-frame.ts';
 import { REMOVED_MESSAGE } from './transport.ts';
@@ -103,7 +104,7 @@ export class PeerLine implements AsyncDisposable {
     };
     try {
       this.#line = await lines.dial(raftAddr, 'manager', events, signal);
-      this.#line.send(encodeFrame({ batch: { sender: this.#self } }));
+      this.#line.send(encodeFrame({ batch: { sender: this.#self, release: SHOAL_VERSION } }));
       this.#flush();
       log.debug('connection to a manager ended', { raftId, raftAddr, err: await broken.promise });
     } catch (error) {

@@ -33,6 +33,8 @@ export interface Transport extends AsyncDisposable {
   setPeers(peers: readonly Peer[]): void;
   /** Adds the address of a peer that may not be a member in the local log yet. */
   introduce(peer: Peer): void;
+  /** See Membership.setReleases. */
+  setReleases(releases: ReadonlyMap<string, string>): void;
   /** Whether the member `raftId` has a connection open to this manager. */
   hears(raftId: number): boolean;
 }

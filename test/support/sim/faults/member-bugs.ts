@@ -116,6 +116,7 @@ function facesOf(transport: Transport): Transport {
     send: (message) => transport.send(message),
     setPeers: (peers) => transport.setPeers(peers),
     introduce: (peer) => transport.introduce(peer),
+    setReleases: (releases) => transport.setReleases(releases),
     hears: (raftId) => transport.hears(raftId),
     [Symbol.asyncDispose]: () => transport[Symbol.asyncDispose](),
   };

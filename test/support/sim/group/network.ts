@@ -159,6 +159,7 @@ export class SimNetwork {
         tellRemoved(removed);
       },
       introduce: (peer) => void introduced.set(peer.raftId, peer),
+      setReleases: () => undefined,
       hears: (raftId) => [...this.#stations.values()].some((other) => other.self.raftId === raftId),
       [Symbol.asyncDispose]: async () => {
         if (this.#stations.get(self.raftAddr) === station) this.gone(self.raftAddr, true);

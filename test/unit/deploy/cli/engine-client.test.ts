@@ -1,11 +1,14 @@
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import test from 'ava';
 import { EngineClient } from '#deploy/cli/engine-client.ts';
+import { engineVersionOf } from '#proto/types/version.ts';
+import { PREVIOUS_RELEASE } from '#test/support/releases.ts';
 
 const CHUNK = new Uint8Array(1 << 20);
 const CHUNKS = 5;
@@ -62,4 +65,19 @@ test('client: the source of a body is closed when the daemon reports an error be
     }
     t.is(await closed.promise, 'closed');
   });
+});
+
+test('releases: a daemon more than one release away is named, and still tells its version', async (t) => {
+  let release = '0.5.0';
+  await using server = createServer((_request, response) =>
+    response.setHeader('Server', `Docker/${engineVersionOf(release)} (linux)`).end('[]'),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const client = new EngineClient(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  await t.throwsAsync(client.call('GET', '/services'), {
+    message: /^the daemon runs Shoal 0\.5\.0, .* first bring all nodes and clients to 0\.6$/,
+  });
+  await t.notThrowsAsync(client.call('GET', '/version'));
+  release = PREVIOUS_RELEASE;
+  t.deepEqual(await client.call('GET', '/services'), []);
 });

@@ -91,7 +91,7 @@ test('issue: openssl finds node, role and swarm in the subject and alternative n
   });
 });
 
-test('issue: valid from an hour ago for the requested lifetime, at least an hour', async (t) => {
+test('issue: valid from 30 years ago, for the requested lifetime, at least an hour', async (t) => {
   const clock = { wallMs: () => Date.UTC(2030, 0, 1) };
   const root = await createRootCa({ ...modules, clock });
   const key = createPublicKey(createPrivateKey(newPrivateKey()));
@@ -100,8 +100,6 @@ test('issue: valid from an hour ago for the requested lifetime, at least an hour
     new X509Certificate(long.certificate).validFromDate.getTime(),
     clock.wallMs() - 30 * 365 * 24 * HOUR_MS,
   );
-  const old = await issueCertificate(root, { ...subject, isOldRelease: true }, key, { ...modules, clock });
-  t.is(new X509Certificate(old.certificate).validFromDate.getTime(), clock.wallMs() - HOUR_MS);
   t.is(new X509Certificate(long.certificate).validToDate.getTime(), clock.wallMs() + subject.lifetimeMs);
   t.is(long.expiresAtMs, clock.wallMs() + subject.lifetimeMs);
   const short = await issueCertificate(root, { ...subject, lifetimeMs: 1 }, key, { ...modules, clock });

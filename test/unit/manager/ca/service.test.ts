@@ -15,9 +15,10 @@ import { keyDigest } from '#proto/rpc/certificates.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
 import type { CallInfo, Client, PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
-import type { NodeId, SecretOrConfigId } from '#proto/types/ids.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
-import type { NodeRole } from '#proto/types/states.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
+import { PREVIOUS_RELEASE } from '#test/support/releases.ts';
 import { clusterRow, type TestCa, testCa } from '../../../support/certificates.ts';
 import { openTestStoreWith, type TestStore } from '../../../support/local-log.ts';
 import { descriptionOf } from '../../../support/store-changes.ts';
@@ -77,7 +78,13 @@ async function office(leadership?: Partial<Leadership>, dialer?: RpcDialer): Pro
   return made;
 }
 
-const BLANK: IssueCertificateRequest = { csr: '', token: '', availability: '', forNode: '', release: '' };
+const BLANK: IssueCertificateRequest = {
+  csr: '',
+  token: '',
+  availability: '',
+  forNode: '',
+  release: SHOAL_VERSION,
+};
 const nobody: RpcDialer = {
   client: () => {
     throw new Error('nobody is to be called');
@@ -108,16 +115,15 @@ async function csr(): Promise<string> {
   return await signingRequest(newPrivateKey());
 }
 
-test('join: a manager whose release cannot read the state is refused, a worker is not', async (t) => {
-  const ca1 = await office();
-  await ca1.update({
-    kind: 'putSecret',
-    secret: { id: 'f1' as SecretOrConfigId, spec: { name: 'password', data: Buffer.from('x') } },
-  });
-  const join = async (role: NodeRole): Promise<unknown> =>
-    ca1.issue({ csr: await csr(), token: joinToken(ca1.cluster, role), release: '0.1.0' });
-  await refused(t, join('manager'), 'FAILED_PRECONDITION', /^this node runs Shoal 0\.1\.0, .* upgrade it/);
-  await t.notThrowsAsync(join('worker'));
+test('join: a node more than one release away is refused, and is not stored', async (t) => {
+  await using ca1 = await office();
+  const before = ca1.store.view().nodes.size;
+  const join = async (release: string): Promise<unknown> =>
+    ca1.issue({ csr: await csr(), token: joinToken(ca1.cluster, 'worker'), release });
+  for (const release of ['', '0.5.0', '0.99.0'])
+    await refused(t, join(release), 'FAILED_PRECONDITION', /^this node runs Shoal .* one release at a time/);
+  t.is(ca1.store.view().nodes.size, before);
+  await t.notThrowsAsync(join(PREVIOUS_RELEASE));
 });
 
 test('join: the token decides the role, and the node is in the store before the answer', async (t) => {
@@ -324,8 +330,8 @@ test('follower: forwards requests to the leader with the id of the requesting no
   t.is((await ca1.issue({ csr: 'c' }, peerOf('w1', 'worker'))).nodeId, 'n');
   await ca1.issue({ csr: 'c', token: 't' });
   t.deepEqual(asked, [
-    { csr: 'c', token: '', availability: '', forNode: 'w1', release: '' },
-    { csr: 'c', token: 't', availability: '', forNode: '', release: '' },
+    { csr: 'c', token: '', availability: '', forNode: 'w1', release: SHOAL_VERSION },
+    { csr: 'c', token: 't', availability: '', forNode: '', release: SHOAL_VERSION },
   ]);
 });
 

@@ -2,8 +2,10 @@ import test from 'ava';
 import { type Message, MessageType } from 'raft-ts';
 import { createKeys } from '#manager/consensus/log/keys.ts';
 import { NO_MEMBERSHIP, type Peer } from '#manager/consensus/log/membership.ts';
+import { encodeBatch } from '#manager/consensus/peers/batch-frame.ts';
 import { LineTransport } from '#manager/consensus/peers/line-transport.ts';
 import { REMOVED_MESSAGE, type TransportEvents } from '#manager/consensus/peers/transport.ts';
+import { encodeFrame } from '#manager/consensus/peers/wire.ts';
 import { ReceivedSnapshots } from '#manager/consensus/snapshots/received-snapshots.ts';
 import { type SnapshotInfo, snapshotOf } from '#manager/consensus/snapshots/snapshot-info.ts';
 import { SnapshotStore } from '#manager/consensus/snapshots/snapshot-store.ts';
@@ -11,6 +13,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { MemoryLines } from '../support/memory-lines.ts';
 import { SimDisk } from '../support/sim-disk.ts';
@@ -97,6 +100,32 @@ test('transport: messages arrive in the order sent, over one line', async (t) =>
   await world.clock.advance(1);
   t.deepEqual(two.texts(), texts);
   t.is(world.lines.opened, opened);
+});
+
+/** Connects to member 2 as member 1 of another release, and sends one message. */
+async function sendAs(world: World, release: string, text: string): Promise<void> {
+  const events = { frame: () => undefined, ended: () => undefined };
+  const line = await world.lines.dialer('n1').dial('m2:1', 'manager', events, new AbortController().signal);
+  line.send(encodeFrame({ batch: { sender: peer(1), release } }));
+  line.send(encodeBatch([message(2, 1, text)]));
+  await world.clock.advance(1);
+}
+
+test('transport: no message passes to or from a manager that is more than one release away', async (t) => {
+  const world = new World();
+  const two = new End(world, 2);
+  two.transport.setPeers([peer(1), peer(2)]);
+  await sendAs(world, '0.99.0', 'too new');
+  two.unreachable.length = 0;
+  two.transport.send(message(1, 2, 'answer'));
+  t.deepEqual(two.unreachable, [1]);
+  await sendAs(world, '', 'unknown');
+  two.transport.setReleases(new Map([['n1', '0.5.0']]));
+  await world.clock.advance(1);
+  t.false(two.transport.hears(1));
+  await sendAs(world, '', 'too old');
+  await sendAs(world, SHOAL_VERSION, 'upgraded');
+  t.deepEqual(two.texts(), ['unknown', 'upgraded']);
 });
 
 test('transport: all fields of a message arrive', async (t) => {

@@ -67,6 +67,7 @@ export class MemoryNetwork {
         for (const raftId of removed) introduced.delete(raftId);
       },
       introduce: (peer) => void introduced.set(peer.raftId, peer),
+      setReleases: () => undefined,
       hears: (raftId) => [...this.#stations.values()].some((other) => other.self.raftId === raftId),
       [Symbol.asyncDispose]: async () => {
         if (this.#stations.get(self.raftAddr) === station) this.gone(self);
