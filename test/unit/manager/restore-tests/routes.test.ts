@@ -71,7 +71,7 @@ test('backup ls: shows the last success beside a later failure, and the next tes
   };
   await lab.write(putTest({ id: 'shop', last, lastSuccess, schedule: { rules: ['@daily'], sinceMs: 0 } }));
   t.deepEqual(testLines('shop', (await lab.get(PATH)).body as RestoreTestView, 5 * HOUR_MS), [
-    'Stack shop: a restore last worked 5 hours ago, and took 2m5s, with a check.',
+    'Stack shop: a restore last worked 5 hours ago, and took 2m05s, with a check.',
     'Stack shop: the last test failed 3 hours ago: the check has failed\n  no rows',
     'Stack shop: the next test is due at 1970-01-02T00:00:00Z.',
   ]);
