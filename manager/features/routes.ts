@@ -1,5 +1,6 @@
 import type { Route } from '#proto/http/router.ts';
 import { accessRoutes } from '../access/api/logins.ts';
+import type { AccessManager } from '../access/api/manager.ts';
 import { oidcRoutes } from '../access/api/oidc.ts';
 import { projectRoutes } from '../access/api/projects.ts';
 import { sessionRoutes } from '../access/api/sessions.ts';
@@ -44,7 +45,10 @@ import { volumeRoutes } from '../volumes/routes.ts';
 import type { WholeControl } from './control.ts';
 
 /** A running manager, with what its features need. */
-export type WholeManager = AlertManager & HistoryManager & LogManager & { readonly control: WholeControl };
+export type WholeManager = AccessManager &
+  AlertManager &
+  HistoryManager &
+  LogManager & { readonly control: WholeControl };
 
 type FeatureModules = ClusterApiModules<WholeManager> & Partial<CatalogModules>;
 

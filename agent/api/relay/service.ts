@@ -12,7 +12,11 @@ import type { RelayedBuild } from '#proto/http/types.ts';
 import { relayService } from '#proto/rpc/relay.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 
-const ABOUT_NODE: readonly string[] = Object.keys(DATA_ROUTES);
+const ABOUT_NODE: readonly string[] = [
+  ...Object.keys(DATA_ROUTES),
+  'GET /images/json',
+  'DELETE /images/{name*}',
+];
 
 interface Modules {
   /** The API of this node, once the daemon has started. */

@@ -10,6 +10,7 @@ import type { ClusterApiModules, NoManager } from '#manager/api/manager.ts';
 import { type ClusterNetworkProvider, clusterNetworkProvider } from '#manager/api/networks.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { WorkerBuilds } from '#manager/deployments/api/worker-builds.ts';
+import { removeProjectImages } from '#manager/deployments/images/project-removal.ts';
 import { type ControlModules, openControl, type WholeControl } from '#manager/features/control.ts';
 import type { WholeManager } from '#manager/features/routes.ts';
 import { clusterRoutes } from '#manager/features/routes.ts';
@@ -99,6 +100,7 @@ export class ClusterApi {
         ...{ loads: manager.loads, requests: manager.requests, history: manager.history },
         control: controlOf(store, random),
         callReceiver: httpCaller(sendHttp),
+        removeProjectImages: (removal) => removeProjectImages(removal, { dialer, clock: store.clock }),
         clockOff,
         leaderless: () => manager.leadWatch.leaderless(),
         leaderForMs: () => manager.leadWatch.leaderForMs(),

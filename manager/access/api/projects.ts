@@ -66,7 +66,10 @@ export function projectRoutes({ reads, writes }: Handlers<AccessManager>): Route
     implement('POST /shoal/projects/{name}/update', writes(update)),
     implement(
       'DELETE /shoal/projects/{name}',
-      writes(({ control }, { ref }) => control.projects.remove(ref).then(() => emptyReply())),
+      writes(async ({ control, removeProjectImages }, { ref: project }) => {
+        await control.projects.remove(project, (after) => removeProjectImages({ project, after }));
+        return emptyReply();
+      }),
     ),
   ];
 }

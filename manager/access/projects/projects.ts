@@ -95,8 +95,8 @@ export class Projects {
     return this.#write(change, (view) => findProject(view, name));
   }
 
-  /** Throws FAILED_PRECONDITION while the project has objects, or a grant names it. */
-  remove(name: string): Promise<void> {
+  /** Throws FAILED_PRECONDITION while the project has objects, or a grant names it. `removeImages` gets the state without it. */
+  remove(name: string, removeImages: (after: StoreView) => Promise<void>): Promise<void> {
     const { store, mutex } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
@@ -118,6 +118,9 @@ export class Projects {
         ...owners.map(({ id }): Change => ({ kind: 'delete', table: 'owner', id })),
         { kind: 'delete', table: 'project', id: name },
       ];
+      const after = store.draft();
+      after.apply(...changes);
+      await removeImages(after);
       await store.update({ changes });
     });
   }

@@ -127,6 +127,10 @@ test.serial("a member's build steps run on a worker, and on a manager only with 
     t.is(await builder(), 'm1');
     await cluster.start('w1');
     await waitFor('w1 is ready', () => cluster.allReady('m1'));
+
+    await cluster.shoal('m1', ['user', 'rm', '--yes', 'ann']);
+    await cluster.shoal('m1', ['project', 'rm', 'shop']);
+    for (const node of ['m1', 'w1']) t.notRegex(await cluster.docker(node, 'images'), /shop\/placed/, node);
   });
 });
 

@@ -116,6 +116,7 @@ export class ApiLab implements AsyncDisposable {
       consensus,
       dialer: { client: unused },
       callReceiver: unused,
+      removeProjectImages: () => Promise.resolve(),
       logs: { read: unused, readAccessLogs: unused, search: unused },
       loads: { of: () => undefined },
       control: this.control,
