@@ -18,8 +18,8 @@ export const RELEASE_COMMITS = {
 type Release = keyof typeof RELEASE_COMMITS;
 
 export const PREVIOUS_RELEASE = Object.keys(RELEASE_COMMITS).at(-1) as Release;
-/** The last release whose tasks do not follow their volumes. */
-export const BEFORE_ADOPTION = '0.3.0';
+/** The last release that cannot share a cluster with this one. */
+export const TOO_OLD_RELEASE = Object.keys(RELEASE_COMMITS).at(-2) as Release;
 
 const checkouts = new Map<Release, Promise<string>>();
 
@@ -45,7 +45,7 @@ async function checkOut(release: Release): Promise<string> {
 /** Fills the cache for the tests of upgrades, which have no network. */
 export async function fetchReleases(): Promise<void> {
   await installed(PREVIOUS_RELEASE);
-  await installed(BEFORE_ADOPTION);
+  await installed(TOO_OLD_RELEASE);
 }
 
 async function installed(release: Release): Promise<string> {

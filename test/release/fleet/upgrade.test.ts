@@ -22,6 +22,7 @@ import {
   WAIT_MS_MAX,
 } from '#test/support/debian/standby-database.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
+import { PREVIOUS_RELEASE } from '#test/support/releases.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import type { Fleet } from '../../support/debian/fleet.ts';
 
@@ -81,9 +82,9 @@ test.serial(
     t.is(/^(\S+) does not work/m.exec(failed.err)?.[1], /^1 +(\S+)/m.exec(failed.out)?.[1]);
     t.regex(
       failed.err,
-      /^server\d does not work with [\s\S]*planted fault[\s\S]*It runs 0\.5\.0 again\.\nNo further node was upgraded/m,
+      /^server\d does not work with [\s\S]*planted fault[\s\S]*It runs [\d.]+ again\.\nNo further node was upgraded/m,
     );
-    t.deepEqual(await versionsOf(servers), ['0.5.0', '0.5.0', '0.5.0']);
+    t.deepEqual(await versionsOf(servers), Array(3).fill(PREVIOUS_RELEASE));
 
     await allowSlowRestarts(first);
     // A daemon that does not start leaves its node down, so tasks may have moved until now.
