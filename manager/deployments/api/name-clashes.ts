@@ -11,11 +11,13 @@ import type { Outline } from './outline.ts';
 const OTHERS_NAMED_MAX = 3;
 
 /** Returns a warning for each short name of the stack that another stack has, too, on a network that they share. */
-export function clashWarnings(view: StoreView, { deployment, writes }: Outline): string[] {
-  if (writes.length === 0) return [];
+export function clashWarnings(view: StoreView, { deployment, writes, removed }: Outline): string[] {
+  if (writes.length + removed.length === 0) return [];
   const { stack, spec } = deployment;
   const project = projectOfName(view, 'stack', stack);
-  const ofStack = spec.services.map(({ name, task }) => ({ name, stack, networks: task.networks ?? [] }));
+  const leaving = new Set(removed.map((service) => service.spec.name));
+  const specs = [...spec.services, ...removed.map((service) => service.spec)];
+  const ofStack = specs.map(({ name, task }) => ({ name, stack, networks: task.networks ?? [] }));
   const outside = [...view.services.all()].filter(
     (service) => !service.pendingDelete && stackOf(service.spec.labels) !== stack,
   );
@@ -25,7 +27,7 @@ export function clashWarnings(view: StoreView, { deployment, writes }: Outline):
   return nameClashes<NamedService>(
     ofStack,
     outside.map((service) => publicNamesOf(view, service)),
-  ).map((clash) => clashText(view, clash, hiddenNames));
+  ).map((clash) => clashText(view, clash, hiddenNames, leaving.has(clash.own.name)));
 }
 
 function publicNamesOf(view: StoreView, service: Service): NamedService {
@@ -37,7 +39,12 @@ function publicNamesOf(view: StoreView, service: Service): NamedService {
   return { name, stack: stackOf(labels), networks };
 }
 
-function clashText(view: StoreView, clash: NameClash<NamedService>, hidden: ReadonlySet<string>): string {
+function clashText(
+  view: StoreView,
+  clash: NameClash<NamedService>,
+  hidden: ReadonlySet<string>,
+  isRemoved: boolean,
+): string {
   const { name, own, misled } = clash;
   const network = view.networks.get(clash.network as NetworkId)?.spec.name ?? clash.network;
   const all = [
@@ -47,6 +54,7 @@ function clashText(view: StoreView, clash: NameClash<NamedService>, hidden: Read
   ];
   const more = all.length - OTHERS_NAMED_MAX;
   const others = [...all.slice(0, OTHERS_NAMED_MAX), ...(more > 0 ? [`${more} more`] : [])].join(', ');
+  if (isRemoved) return `without ${own.name}, the name ${name} leads to ${others} on the network ${network}`;
   const meaning =
     misled.length === 0
       ? `In this stack, ${name} means ${own.name}. Between stacks, use full names`

@@ -39,7 +39,7 @@ import {
   serviceInfo,
   shortContainerId,
 } from './rows.ts';
-import { servicesRenamedBy, servicesWithProjectNames } from './service-names.ts';
+import { renamedServices } from './service-names.ts';
 import { changedVolumes } from './volumes/changed.ts';
 
 /*
@@ -74,7 +74,11 @@ export function changedRows(batch: EventBatch, view: StoreView): ChangedRow[] {
   for (const event of batch.events) for (const row of touches(event, view)) rows.push(row);
   for (const { nodeId, ...row } of changedVolumes(batch.events, view))
     rows.push({ ...row, scope: { kind: 'node', id: nodeId }, topic: 'volumes' });
-  return rows.concat(ingressTouches(batch, view), reachTouches(batch, view));
+  return rows.concat(
+    ingressTouches(batch, view),
+    reachTouches(batch, view),
+    serviceRows(renamedServices(batch.events, view)),
+  );
 }
 
 function reachTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
@@ -124,16 +128,14 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
     case 'attachment':
       return attachmentTouches(event);
     case 'deployment':
-      return serviceRows(servicesRenamedBy(event, view));
     case 'project':
     case 'owner':
-      return serviceRows(servicesWithProjectNames(view));
     case 'volume':
     case 'secret':
     case 'config':
     case 'certificate':
     case 'issuer':
-      // `changedVolumes` and `ingressChanges` read the events of the whole entry.
+      // `changedVolumes`, `ingressChanges` and `renamedServices` read the events of the whole entry.
       return [];
   }
 }

@@ -10,7 +10,6 @@ import type { StoreView } from '#manager/store/view.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import { ownerKey } from '#proto/types/access/project.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
-import type { Deployment } from '#proto/types/deployment.ts';
 import type { Network, Service } from '#proto/types/objects.ts';
 import { StackLab, service } from './stack-lab.ts';
 
@@ -125,13 +124,24 @@ test('short names: belong to a stack from the start of the deployment that creat
   await lab.deploy({ Services: [WEB] });
   t.deepEqual(resolve(lab.view, 'shop_web', 'db'), ['old_db']);
   await lab.submit({ Services: [WEB, on('shop_db', ['own'])] });
-  const [waiting] = lab.view.deployments.unfinishedOf('shop') as [Deployment];
+  t.deepEqual(resolve(lab.view, 'shop_web', 'db'), []);
+});
+
+test('short names: stay with a stack after a removal by hand, until a deployment lacks the service', async (t) => {
+  await using lab = await sharedLab();
+  await lab.deploy({ Services: [WEB, on('shop_db', ['own'], STOPPED)] });
+  const removal: Change = { kind: 'delete', table: 'service', id: named(lab.view, 'shop_db').id };
   const draft = lab.store.draft();
-  const deployment = { ...waiting, status: { ...waiting.status, existing: ['shop_web'] } };
-  const events = draft.apply({ kind: 'putDeployment', deployment });
+  const events = draft.apply(removal);
   t.deepEqual(resolve(draft, 'shop_web', 'db'), []);
   const resent = changedRows({ version: draft.version, events }, draft).map(({ id }) => id);
   t.true(resent.includes(named(draft, 'shop_web').id));
+  t.regex(
+    String((await lab.plan({ Services: [WEB] })).Warnings),
+    /without shop_db, the name db leads to old_db/,
+  );
+  await lab.deploy({ Services: [WEB] });
+  t.deepEqual(resolve(lab.view, 'shop_web', 'db'), ['old_db']);
 });
 
 test("short names: the tasks of a removed stack do not turn to another stack's service", async (t) => {
