@@ -32,20 +32,7 @@ export function readLocalPath(path: string, checkout: Checkout): LocalPath {
   }
 }
 
-/** The files of desktops are read for services that have them from 0.5.0, but they make no folder too large. */
 function readSmallFolder(root: string, checkout: Checkout): Map<string, LocalFile> {
-  try {
-    return readFolder(root, checkout, () => true);
-  } catch {
-    return readFolder(root, checkout, (name) => !isDesktopFile(name));
-  }
-}
-
-function readFolder(
-  root: string,
-  checkout: Checkout,
-  isRead: (name: string) => boolean,
-): Map<string, LocalFile> {
   const files = new Map<string, LocalFile>();
   const entries = [{ entry: '', onDisk: '' }];
   let bytesLeft: number = LIMITS.configBytesEnd;
@@ -57,7 +44,7 @@ function readFolder(
     if (stats.isDirectory()) {
       const isIncluded = (child: string): boolean => checkout.includes(child, lstatSync(pathOf(child)));
       const names = readdirSync(path, 'latin1').filter(
-        (name) => isRead(name) && isIncluded(`${nameOf(path)}/${name}`),
+        (name) => !isDesktopFile(name) && isIncluded(`${nameOf(path)}/${name}`),
       );
       if (entries.length + names.length > CONFIG_ENTRIES_MAX + 1)
         throw new Unusable(`is a directory with more than ${CONFIG_ENTRIES_MAX} entries`);

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { basename, join, posix, relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
-import { isDesktopFile } from '#proto/types/volumes/folders.ts';
 import { PLAIN_ORIGIN, readOnlyOriginOf, withRunningAccess, writableOriginOf } from './file-origins.ts';
 import { runsAsConfig } from './folders/binds.ts';
 import type { Compose as Json } from './json.ts';
@@ -41,9 +40,7 @@ export function boundFilesOf(context: ServiceContext, mount: ComposeMount, sourc
   const runs = (path: string): boolean =>
     runsAsConfig(project, context.name, { ...mount, target: posix.join(target, path) });
   if (found?.kind === 'folder')
-    return [...found.files].flatMap(([name, file]) => {
-      // A leader of 0.5.0 would replace the tasks that lose such a file.
-      if (isDesktopFile(name) && !runs(name)) return [];
+    return [...found.files].map(([name, file]) => {
       const others = [file.onDisk?.name ?? name, name.normalize()].filter((each) => !found.files.has(each));
       const path = [name, ...others].find(runs) ?? name;
       return boundFile(context, join(source, path), posix.join(target, path), file, readOnlyOriginOf);

@@ -63,9 +63,7 @@ function reasonOf(error: unknown): string {
 
 function isEmpty({ paths }: Facts, path: string): boolean {
   const local = paths.get(path);
-  return (
-    local?.kind === 'missing' || (local?.kind === 'folder' && [...local.files.keys()].every(isDesktopFile))
-  );
+  return local?.kind === 'missing' || (local?.kind === 'folder' && local.files.size === 0);
 }
 
 /** Whether tasks may keep data at the path of a bind. */

@@ -179,18 +179,17 @@ for (const read_only of [false, true])
 
 test('folders: .DS_Store becomes no config, and one that 0.5.0 has made replaces no task', async (t) => {
   const directory = checkout(t, { 'init/1.sql': '1', 'init/.DS_Store': '1' });
-  const items = { init: { read_only: true } };
-  const service = { isJob: false, mounts: [], configTargets: ['/m/init/.DS_Store'] };
-  const fresh = await deployed(directory, items);
-  const former = await deployed(directory, items, {
-    ...NEW_STACK,
-    services: new Map([['shop_web', service]]),
-  });
+  const { task } = (await deployed(directory, { init: { read_only: true } })).spec;
+  const { configs = [] } = task.container;
   t.deepEqual(
-    [fresh, former].map(({ spec }) => spec.task.container.configs?.length),
-    [1, 2],
+    configs.map(({ target }) => target?.name),
+    ['/m/init/1.sql'],
   );
-  t.deepEqual(normalTaskOf(fresh.spec.task), normalTaskOf(former.spec.task));
+  const desktop = configs.flatMap((each) =>
+    each.target ? { ...each, target: { ...each.target, name: '/m/init/.DS_Store' } } : [],
+  );
+  const former = { ...task, container: { ...task.container, configs: [...configs, ...desktop] } };
+  t.deepEqual(normalTaskOf(task), normalTaskOf(former));
 });
 
 test('folders: a large read-only folder is an image, with the volumes in it mounted on top', async (t) => {
