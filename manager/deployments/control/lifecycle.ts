@@ -1,29 +1,45 @@
 import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
+import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { hasFinished } from '../../orchestrator/due-jobs/due.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
 import { hostsFirstStart } from '../../orchestrator/lifecycle.ts';
-import { isServer } from '../../orchestrator/steps.ts';
-import type { StoreView } from '../../store/view.ts';
+import { isServer, mayEnd } from '../../orchestrator/steps.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 
-/**
- * Marks a service without `restart` whose exit with 0 is final, as with Compose. One that exists without the mark does not get
- * it: its owner may rely on the restarts, as for a worker that ends after each hour.
- */
+const NO_LONGER_RESTARTED =
+  'from now on the service is not restarted after exit code 0, as with Compose. If it relies on these restarts, write "restart: always"';
+
+/** Marks a service without `restart`, whose exit with 0 is final, as with Compose. */
 export function withRunOnce(
-  { services }: StoreView,
-  { mayEnd }: StackRequest,
+  { view, findings, stack }: StackDraft,
+  request: StackRequest,
   spec: ServiceSpec,
 ): ServiceSpec {
-  const running = services.byName(spec.name)?.spec;
   // A server that has ended is down, and must not count as done.
-  if (!mayEnd?.includes(spec.name) || isServer(spec)) return spec;
-  if (running !== undefined && !settingsOf(running).runsOnce) return spec;
+  if (!request.mayEnd?.includes(spec.name) || isServer(spec)) return spec;
+  const running = view.services.byName(spec.name);
+  if (running !== undefined && !mayEnd(running.spec) && !hasFinished(stateOf(view, running)))
+    findings.warnings.push(
+      formatProblem(problemAt(stack, { service: spec.name, key: 'restart' }, NO_LONGER_RESTARTED)),
+    );
   return { ...spec, labels: { ...spec.labels, [SERVICE_SETTINGS.runsOnce.label]: 'true' } };
+}
+
+/**
+ * Returns the spec with the running restart policy if that has the same effect: under `shoal.run-once`, the condition `any` restarts
+ * only after a failure. Another policy would replace the task, and so run a finished step again.
+ */
+export function withEquivalentRestart(spec: ServiceSpec, { task: { restart } }: ServiceSpec): ServiceSpec {
+  const wanted = { ...RESTART_DEFAULTS, ...spec.task.restart };
+  if (!restart || wanted.condition !== 'any' || !settingsOf(spec).runsOnce) return spec;
+  const isSame = sameValue({ ...RESTART_DEFAULTS, ...restart }, { ...wanted, condition: 'on-failure' });
+  return isSame ? { ...spec, task: { ...spec.task, restart } } : spec;
 }
 
 /**

@@ -27,7 +27,7 @@ export function prepareServices(
   versions: StackVersions,
 ): ServiceSpec[] {
   return request.services
-    .map((spec) => withIds(draft, request, versions, withRunOnce(draft.view, request, spec)))
+    .map((spec) => withIds(draft, request, versions, withRunOnce(draft, request, spec)))
     .filter((spec) => isStorable(draft, spec));
 }
 

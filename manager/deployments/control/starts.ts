@@ -1,7 +1,5 @@
 import type { NoticeLevel, StackProblem } from '#proto/api/stacks.ts';
 import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
-import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
@@ -17,15 +15,13 @@ import {
   unnamedPathsOf,
   withLastingVolumes,
 } from './lasting-volumes.ts';
+import { withEquivalentRestart } from './lifecycle.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 
 /* Decides what the new tasks of a service keep of the old ones' data, and what the plan says about it. */
 
 const FOR_SCRATCH = `For scratch data, mount a tmpfs there, or an anonymous volume with the label ${VOLUME_SETTINGS.follows.label}=false`;
-const GUESSED_RESTART = { ...RESTART_DEFAULTS, condition: 'on-failure' } as const;
-const KEPT_RESTART =
-  'the service keeps the condition on-failure until its next change, so that no task is replaced. To keep it for good, write "restart: on-failure"';
 
 /** A service of a request, with its final spec. */
 interface Outcome {
@@ -57,7 +53,6 @@ export function prepareStarts(
     };
     if (kept) tell('warning', 'volumes', notesOfKept(outcome));
     else for (const [level, messages] of notesOfChanged(outcome)) tell(level, 'volumes', messages);
-    if (outcome.spec.task.restart !== wanted.task.restart) tell('note', 'restart', [KEPT_RESTART]);
     tell('note', 'volumes', postponedOriginNotes(view, requested, outcome.spec));
     if (!kept) dangers.push(...losses(outcome).map(at('volumes')));
     return outcome.spec;
@@ -65,10 +60,7 @@ export function prepareStarts(
   return { services, dangers };
 }
 
-/**
- * Returns a spec that replaces no task, if the files are those of the running ones. Release 0.4.0 named no volumes, and gave
- * the restart condition on-failure to a service whose command looked like a setup step.
- */
+/** Returns a spec that replaces no task, if the files are those of the running ones. A new task would lose an anonymous volume. */
 function asRunning(
   request: StackRequest,
   wanted: ServiceSpec,
@@ -81,10 +73,7 @@ function asRunning(
     wanted,
     paths.filter((path) => derived.includes(path)),
   );
-  const { restart } = running.task;
-  const isGuessed =
-    request.mayEnd?.includes(spec.name) && sameValue({ ...RESTART_DEFAULTS, ...restart }, GUESSED_RESTART);
-  const kept = isGuessed && restart ? { ...spec, task: { ...spec.task, restart } } : spec;
+  const kept = withEquivalentRestart(spec, running);
   return changesTasks({ spec: running }, kept) ? undefined : kept;
 }
 

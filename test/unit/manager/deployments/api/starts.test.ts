@@ -2,8 +2,10 @@ import test from 'ava';
 import { oneOffOf } from '#manager/orchestrator/one-offs/spec.ts';
 import type { DeploymentRequest } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import type { TaskId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { file, StackLab, secretReference, service } from './stack-lab.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { file, publishing, StackLab, secretReference, service } from './stack-lab.ts';
 
 const START_FIRST = { UpdateConfig: { Order: 'start-first' } };
 const SECOND_DIGEST = `sha256:${'2'.repeat(64)}`;
@@ -33,8 +35,15 @@ function sources(lab: StackLab): (string | undefined)[] {
   return (stored(lab).spec.task.container.mounts ?? []).map(({ source }) => source);
 }
 
-function taskIds(lab: StackLab): string[] {
+function taskIds(lab: StackLab): TaskId[] {
   return lab.view.tasks.byService(stored(lab).id).map(({ id }) => id);
+}
+
+/** Ends the tasks of the service with exit code 0. */
+async function exit(lab: StackLab): Promise<void> {
+  const status = { state: TaskState.Complete, atMs: lab.store.nowMs, message: 'finished' };
+  lab.store.write(taskIds(lab).map((taskId) => ({ kind: 'setTaskStatus', taskId, status })));
+  await lab.settle();
 }
 
 test('the volume of an image and an anonymous one become followed volumes of each slot', async (t) => {
@@ -136,11 +145,22 @@ test('a job and a one-off task get no volume of a service', async (t) => {
   t.deepEqual([spec.task.container.mounts?.map(({ source }) => source), warnings], [[undefined], []]);
 });
 
-test('the restart condition that 0.4.0 gave to a setup step stays until a real change', async (t) => {
+test('a finished step does not run again when it gets shoal.run-once in place of on-failure', async (t) => {
   await using lab = await openLab([]);
   await lab.deploy(db(1, {}, { task: { RestartPolicy: { Condition: 'on-failure' } } }));
+  await exit(lab);
+  const before = taskIds(lab);
+  await lab.deploy({ ...db(1), MayEnd: ['shop_db'] });
+  t.deepEqual([taskIds(lab), stored(lab).spec.labels?.['shoal.run-once']], [before, 'true']);
   t.is(await lab.deploy({ ...db(1), MayEnd: ['shop_db'] }), undefined);
   await lab.deploy({ ...db(2), MayEnd: ['shop_db'] });
+  t.is(stored(lab).spec.task.restart, undefined);
+});
+
+test('a server loses the condition on-failure with its file', async (t) => {
+  await using lab = await openLab([]);
+  await lab.deploy(db(1, {}, { ...publishing(8080), task: { RestartPolicy: { Condition: 'on-failure' } } }));
+  await lab.deploy({ ...db(1, {}, publishing(8080)), MayEnd: ['shop_db'] });
   t.is(stored(lab).spec.task.restart, undefined);
 });
 
@@ -182,14 +202,13 @@ test('a service of an inactive profile stays with its secret and network, also i
   t.truthy(lab.view.networks.byName('shop_tools'));
 });
 
-test('exit 0 is final for a new service without restart, but not for a server or a service that exists', async (t) => {
+test('exit 0 is final for a service without restart, but not for a server', async (t) => {
   await using lab = await openLab([]);
-  await lab.deploy({ Services: [service('old')] });
-  const web = service('web', { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 8080 }] } });
   const request = {
-    Services: [service('old'), service('seed'), web],
-    MayEnd: ['shop_old', 'shop_seed', 'shop_web'],
+    Services: [service('seed'), service('web', publishing(8080))],
+    MayEnd: ['shop_seed', 'shop_web'],
   };
+  t.notRegex(String((await lab.plan(request)).Warnings), /from now on/);
   await lab.deploy(request);
   const marked = [...lab.view.services.all()].filter(({ spec }) => spec.labels?.['shoal.run-once']);
   t.deepEqual(
@@ -197,4 +216,48 @@ test('exit 0 is final for a new service without restart, but not for a server or
     ['shop_seed'],
   );
   t.true((await lab.plan(request)).Unchanged);
+});
+
+test('exit 0 becomes final for a service that exists: the plan warns, and its task runs on', async (t) => {
+  await using lab = await openLab([]);
+  await lab.deploy(db(1));
+  const [before, request] = [taskIds(lab), { ...db(1), MayEnd: ['shop_db'] }];
+  t.regex(String((await lab.plan(request)).Warnings), /db: restart: from now on .* "restart: always"/);
+  await lab.deploy(request);
+  await exit(lab);
+  t.deepEqual(taskIds(lab), before);
+  t.notRegex(String((await lab.plan(request)).Warnings), /from now on/);
+});
+
+test('a step that has finished without shoal.run-once gets the label without a run or a warning', async (t) => {
+  await using lab = await openLab([]);
+  const step = db(1, {}, { Labels: { 'shoal.names': 'compose' } });
+  await lab.deploy(step);
+  const before = taskIds(lab);
+  lab.store.write(before.map((taskId) => ({ kind: 'setDesired', taskId, desired: TaskState.Complete })));
+  await exit(lab);
+  const request = { ...step, MayEnd: ['shop_db'] };
+  t.notRegex(String((await lab.plan(request)).Warnings), /from now on/);
+  await lab.deploy(request);
+  t.deepEqual(
+    [taskIds(lab), lab.view.deployments.byStack('shop').at(-1)?.status.result],
+    [before, 'succeeded'],
+  );
+  t.is(stored(lab).spec.labels?.['shoal.run-once'], 'true');
+});
+
+test('a task keeps running with a config for .DS_Store that the client does not send', async (t) => {
+  await using lab = await openLab([]);
+  const withFiles = (...names: string[]): DeploymentRequest => {
+    const Configs = names.map((name) => ({
+      ConfigName: `shop_${name}`,
+      File: { Name: `/init/${name}`, UID: '0', GID: '0', Mode: 0o444 },
+    }));
+    const files = names.map((name) => file(`shop_${name}`, name));
+    return { ...db(1, { Mounts: [{ Type: 'tmpfs', Target: '/init' }], Configs }), Configs: files };
+  };
+  await lab.deploy(withFiles('1.sql', '.DS_Store'));
+  const before = [taskIds(lab), lab.contents('config')];
+  await lab.deploy(withFiles('1.sql'));
+  t.deepEqual([taskIds(lab), lab.contents('config')], before);
 });
