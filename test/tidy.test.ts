@@ -17,7 +17,9 @@ const SINGLE_FILE_RULES_MAX = 5;
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   proto: 'base gen go-template types rpc convert http api image dockerfile logs text'.split(' '),
   manager: [
-    ...'raft consensus store orchestrator allocator ca control dispatcher leader projects api'.split(' '),
+    ...'raft consensus store orchestrator migrations allocator ca control dispatcher leader projects api'.split(
+      ' ',
+    ),
     ...'ingress volumes access deployments lifecycle restore-tests observe features'.split(' '),
   ],
   agent: 'core audit task buildkit export net exec ingress session task-api volumes api worker'.split(' '),
@@ -76,6 +78,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/store': { sees: ['proto', 'manager/consensus'], packages: ['sorted-btree'] },
   'manager/store/apply': pure('manager/store'),
   'manager/orchestrator': rules(),
+  'manager/migrations': rules(),
   'manager/allocator': rules(),
   'manager/ca': { packages: X509 },
   'manager/control/certificates': { packages: X509 },

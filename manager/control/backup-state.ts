@@ -5,7 +5,6 @@ import { nextTime } from '../orchestrator/schedules/next-time.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
-import type { StoreView } from '../store/view.ts';
 
 /* When the managers' backup is due, and how its state is stored. Pure. */
 
@@ -52,22 +51,4 @@ export function withoutRunningBackup(cluster: Cluster): Cluster {
   if (cluster.backup === undefined) return cluster;
   const { last } = cluster.backup;
   return { ...cluster, backup: last ? { last } : {} };
-}
-
-/**
- * Returns `changes`, followed by those that make the tasks of adopted volumes wait after a restore. They would start empty as
- * soon as their node is found down, before the operator can restore their data.
- */
-export function withAdoptionsEnded(
-  { volumes }: Pick<StoreView, 'volumes'>,
-  changes: readonly Change[],
-): Change[] {
-  const changed = changes.flatMap((change) => (change.kind === 'putVolume' ? change.volume : []));
-  const rows = [...Array.from(volumes.all(), withoutStoredFields), ...changed];
-  const ended = [...new Map(rows.map((row) => [row.id, row])).values()].flatMap((volume): Change[] => {
-    if (!volume.data?.isAdopted) return [];
-    const { isAdopted: _isAdopted, ...data } = volume.data;
-    return [{ kind: 'putVolume', volume: { ...volume, data } }];
-  });
-  return [...changes, ...ended];
 }

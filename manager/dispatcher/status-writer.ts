@@ -101,9 +101,13 @@ export class StatusWriter {
   }
 }
 
-/** Whether the status equals the stored one. Ignores times, because a step of the leader's clock shifts the stored times. */
+/**
+ * Whether the status adds nothing to the stored one. Ignores times, because a step of the leader's clock shifts the stored times,
+ * and a missing fault, which a migration may have added to the stored status alone.
+ */
 function isRepeated(status: TaskStatus, stored: TaskStatus): boolean {
   const undated = (of: TaskStatus): TaskStatus => ({
+    ...(stored.fault && { fault: stored.fault }),
     ...of,
     atMs: 0,
     startedAtMs: Math.sign(of.startedAtMs ?? 0),

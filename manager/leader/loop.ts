@@ -6,10 +6,12 @@ import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
+import { MIGRATIONS } from '../migrations/all.ts';
 import type { Observations, Scope, Usage } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
 import type { ClockSteps } from './clock-steps.ts';
 import { commit, type Planned, volumeExpectations } from './commit.ts';
+import { Migrator } from './migrator.ts';
 import { PassMetrics } from './pass-metrics.ts';
 import { type Affected, PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcile } from './reconcile.ts';
@@ -77,7 +79,9 @@ export class LeaderLoop {
     await this.#untilDone(() => store.readBarrier(signal), signal);
     while (!signal.aborted && this.#usage.countSome(store.view())) await yieldToEventLoop();
     this.#work.add('all');
+    const migrator = new Migrator(MIGRATIONS, this.#modules);
     for (let failures = 0; !signal.aborted;) {
+      await migrator.maybeMigrate(signal);
       if (await clockSteps?.maybeShift()) this.#work.add('all');
       failures = (await this.#runPass(signal)) ? 0 : failures + 1;
       // A single failure is usually a conflict with a user's write.

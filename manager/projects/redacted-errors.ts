@@ -3,7 +3,6 @@ import type { DeploymentFailure } from '#proto/types/deployment.ts';
 import type { Revision, Task, TaskStatus, UpdateStatus } from '#proto/types/objects.ts';
 import { FAULT_WORDS, TaskState, type UpdateState } from '#proto/types/states.ts';
 import type { FailedTask, RolloutCause, RolloutResult } from '#proto/types/verdict.ts';
-import { faultOf, verdictOfMessage } from '../orchestrator/rollout/old-state.ts';
 
 /*
  * Errors as viewers see them. From the start of a container on, an error can quote its command, or the output of a health
@@ -23,12 +22,11 @@ export function redactedTask(task: Task): Task {
     status.passesTraffic === false &&
     (status.state === TaskState.Running || status.state === TaskState.Failed);
   if (status.error === undefined && !hasTrafficOutput) return task;
-  const fault = faultOf(status);
   return {
     ...task,
     status: {
       ...status,
-      ...(status.error !== undefined && { error: taskErrorOf(status), ...(fault && { fault }) }),
+      ...(status.error !== undefined && { error: taskErrorOf(status) }),
       ...(hasTrafficOutput && { message: `started, and fails its traffic check: ${HIDDEN_CAUSE}` }),
     },
   };
@@ -37,7 +35,7 @@ export function redactedTask(task: Task): Task {
 function taskErrorOf(status: TaskStatus): string {
   const { exitCode = 0 } = status.container ?? {};
   const exit = exitCode === 0 ? '' : `task: non-zero exit (${exitCode})`;
-  const fault = faultOf(status);
+  const { fault } = status;
   const text = fault === 'out-of-memory' ? `${exit || 'a process was killed'}${FAULT_WORDS[fault]}` : exit;
   if (text === status.error) return text;
   return [text, fault === 'unhealthy' && FAULT_WORDS.unhealthy, HIDDEN_CAUSE].filter(Boolean).join(': ');
@@ -97,7 +95,7 @@ export function redactedUpdate(update: UpdateStatus): UpdateStatus {
 }
 
 export function redactedResult({ outcome, verdict }: Revision): Pick<Revision, 'outcome' | 'verdict'> {
-  const { result = 'replaced' } = verdict ?? verdictOfMessage(outcome ?? '') ?? {};
+  const { result = 'replaced' } = verdict ?? {};
   return {
     ...(outcome !== undefined && { outcome: updateText(OUTCOME_WORDS[result], outcome) }),
     ...(verdict?.cause && { verdict: { ...verdict, cause: redactedCause(verdict.cause) } }),

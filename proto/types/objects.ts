@@ -309,7 +309,7 @@ export interface Revision extends Stored {
   readonly settings?: ServiceSettings;
   /** The last message of the update to this spec, if it was replaced and its tasks were updated. */
   readonly outcome?: string;
-  /** Absent while the rollout goes on, and if a release before 0.5.0 has ended it or has written this manager's snapshot. */
+  /** Absent while the rollout goes on. */
   readonly verdict?: Verdict;
   /** Number of the stack deployment that wrote this spec, from 1. Changes in quick succession form one deployment. */
   readonly deployment?: number;
@@ -351,7 +351,7 @@ export interface TaskStatus {
   readonly atMs: number;
   readonly message: string;
   readonly error?: string;
-  /** The kind of `error`, if it is one that managers act on. Read it with `faultOf`. A living task can be `unhealthy`. */
+  /** The kind of `error`, if it is one that managers act on. A living task can be `unhealthy`. */
   readonly fault?: TaskFault;
   /** Time at which the task first ran, on its node's clock. Kept in all later statuses. */
   readonly startedAtMs?: number;

@@ -1,26 +1,18 @@
 import type { Transport } from '#proto/api/client.ts';
-import { callApi } from '#proto/api/client.ts';
-import type { ServiceJson } from '#proto/api/docker.ts';
 import type { CopyView, VolumeView } from '#proto/api/volumes.ts';
 import type { Finding } from '../../cli/findings/finding.ts';
 import { readKnownVolumes } from '../../cli/progress/volume-status.ts';
-import { checkAdoption } from '../../cli/volume/adoption.ts';
 
 /** Returns the data that is unprotected or left over; nothing on a worker. Failed requests are left to other checks to report. */
 export async function findVolumeProblems(client: Transport): Promise<Finding[]> {
-  const replies = Promise.all([readKnownVolumes(client), callApi(client, 'GET /services')]);
-  const [volumes, services] = await replies.catch(() => [[], []]);
-  return checkVolumes(volumes, services);
+  return checkVolumes(await readKnownVolumes(client).catch(() => []));
 }
 
-export function checkVolumes(volumes: readonly VolumeView[], services: readonly ServiceJson[]): Finding[] {
-  return [
-    ...volumes.flatMap((volume) => [
-      ...checkUsers(volume),
-      ...volume.Copies.flatMap((copy) => checkCopy(volume.Name, copy)),
-    ]),
-    ...checkAdoption(volumes, services),
-  ];
+export function checkVolumes(volumes: readonly VolumeView[]): Finding[] {
+  return volumes.flatMap((volume) => [
+    ...checkUsers(volume),
+    ...volume.Copies.flatMap((copy) => checkCopy(volume.Name, copy)),
+  ]);
 }
 
 function checkUsers({ Users }: VolumeView): Finding[] {

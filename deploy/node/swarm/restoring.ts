@@ -6,7 +6,7 @@ import { machineDisk } from '#manager/consensus/log/disk.ts';
 import { DEFAULT_LIMITS } from '#manager/consensus/opts.ts';
 import { dumpSnapshot, dumpState } from '#manager/consensus/tools/dump-state.ts';
 import { seedState } from '#manager/consensus/tools/seed-state.ts';
-import { withAdoptionsEnded, withoutRunningBackup } from '#manager/control/backup-state.ts';
+import { withoutRunningBackup } from '#manager/control/backup-state.ts';
 import { forceNewClusterChanges, type Source } from '#manager/leader/force-new-cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
@@ -92,10 +92,10 @@ export async function restore(
         addressLists,
         cluster: withoutRunningBackup(cluster),
       };
-      return withAdoptionsEnded(now, [
+      return [
         ...forceNewClusterChanges(restored, { self: nodeId, nowMs, source }, modules.random),
         { kind: 'putNode', node },
-      ]);
+      ];
     },
   };
 }

@@ -5,7 +5,6 @@ import type { Network, Node, SecretOrConfig, Service } from '#proto/types/object
 import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { type TaskEnd, taskEndOf } from '../../orchestrator/explain/task-ends.ts';
-import { faultOf } from '../../orchestrator/rollout/old-state.ts';
 import { currentUpdateOf } from '../../orchestrator/service-state.ts';
 import { type EventBatch, notifies, type Store, type StoreEvent, type StoreView } from '../../store/view.ts';
 import { type StackEvent, stackEvents } from './stacks.ts';
@@ -117,7 +116,7 @@ function taskEvents({ action, task }: TaskEnd, view: StoreView): ClusterEvent[] 
     ...(node && { 'node.id': node.id, 'node.name': nodeName(node) }),
     ...(action !== 'reject' && container?.exitCode !== undefined && { exitCode: String(container.exitCode) }),
     ...(error && { error }),
-    ...(faultOf(task.status) === 'out-of-memory' && { oomKilled: 'true' }),
+    ...(task.status.fault === 'out-of-memory' && { oomKilled: 'true' }),
   };
   return [{ type: 'task', action, id: task.id, attributes, project: projectOf(view, 'service', service) }];
 }

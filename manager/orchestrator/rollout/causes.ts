@@ -6,7 +6,6 @@ import { lostHostText } from '../dependencies/lost-hosts.ts';
 import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
 import type { ServiceState } from '../service-state.ts';
 import { endedByItself, nodeNameOf, taskNameOf } from '../slots.ts';
-import { faultOf } from './old-state.ts';
 
 /* Puts the failures of tasks into words. */
 
@@ -18,7 +17,7 @@ export function causeOfFailure(state: ServiceState, task: Task): RolloutCause {
     return causeOf(state, task, 'not-ready', `was not healthy within ${limit} s: ${end}`);
   }
   // An unhealthy task was stopped, so its exit code is no cause.
-  if (faultOf(task.status) === 'unhealthy') return causeOf(state, task, 'unhealthy', unhealthyText(task));
+  if (task.status.fault === 'unhealthy') return causeOf(state, task, 'unhealthy', unhealthyText(task));
   const what =
     task.status.state === TaskState.Complete
       ? 'exited with code 0, but its restart policy expects it to keep running: if it is meant to end, set `restart: "no"`'

@@ -28,7 +28,6 @@ import { decideRestart } from '../succession.ts';
 import { overdueAtMs, taskToKeep } from '../update-progress.ts';
 import { causeOfDelay, causeOfFailure } from './causes.ts';
 import { isMeantToEnd } from './done.ts';
-import { faultOf } from './old-state.ts';
 import { type Limit, limitOf, type RolloutPolicy } from './policies.ts';
 import { desiredOf, readinessOf, refusingTasksOf } from './readiness.ts';
 
@@ -202,7 +201,7 @@ function hopelessTaskOf(
   if (isJob(mode) && (task.restart?.maxAttempts || hasCompleted)) return undefined;
   if ((last.startAfterMs ?? last.createdAtMs) < (policy.answeredFromMs ?? 0)) return undefined;
   // A health check has had retries of its own.
-  if (faultOf(last.status) === 'unhealthy') return last;
+  if (last.status.fault === 'unhealthy') return last;
   if (last.status.state === TaskState.Failed && endedAtMs(last) < (policy.crashesUntilMs ?? 0))
     return undefined;
   if (endedAtMs(last) >= (policy.retriesUntilMs ?? Number.POSITIVE_INFINITY)) return last;

@@ -12,7 +12,6 @@ import { currentUpdateOf, ServiceState } from '../service-state.ts';
 import { endedByItself, hasSucceeded } from '../slots.ts';
 import { haveSameTasks } from '../task-difference.ts';
 import { causeOfFailure } from './causes.ts';
-import { verdictOfMessage } from './old-state.ts';
 import { desiredOf, isUpdating } from './readiness.ts';
 
 /* Reads and writes the verdicts of a service's revisions. */
@@ -39,11 +38,8 @@ export function verdictChange(
 
 /** Returns the verdict on the current spec of a service; undefined while its rollout goes on. */
 export function currentVerdictOf(view: StoreView, service: Service): Verdict | undefined {
-  const update = currentUpdateOf(service);
-  if (update !== undefined && isUpdating(service)) return undefined;
-  return (
-    view.revision(service.id, service.specVersion)?.verdict ?? (update && verdictOfMessage(update.message))
-  );
+  if (currentUpdateOf(service) !== undefined && isUpdating(service)) return undefined;
+  return view.revision(service.id, service.specVersion)?.verdict;
 }
 
 /** Returns the revisions of a service whose specs are kept, the oldest first. */
@@ -55,17 +51,15 @@ export function judgedRevisionsOf(view: StoreView, service: Service): JudgedRevi
     .revisionsOf(id)
     .filter((row) => row.settings || row.specVersion === specVersion || isPrevious(row));
   const judged: JudgedRevision[] = [];
-  let isRollingBack = false;
   for (const row of rows) {
     const before = judged.at(-1);
     const keepsTasks = before !== undefined && haveSameTasks(before.row, row);
     const isRollback = before?.verdict?.result === 'rolled-back';
-    isRollingBack = isRollback || (isRollingBack && keepsTasks);
     const inherited = keepsTasks && row.outcome === undefined ? before.verdict : undefined;
     const verdict =
       row.specVersion === specVersion
         ? currentVerdictOf(view, service)
-        : (row.verdict ?? inherited ?? lateVerdictOf(view, service, row, isRollingBack));
+        : (row.verdict ?? inherited ?? lateVerdictOf(view, service, row));
     judged.push({ row, verdict, isRollback, keepsTasks });
   }
   return judged;
@@ -82,10 +76,8 @@ export function stoppingVerdictOf(view: StoreView, service: Service): Verdict | 
   return [current?.verdict, current?.isRollback ? before?.verdict : undefined].find(hasFailed);
 }
 
-/** Judges a spec that was replaced before it had a verdict. An unfinished rollback has the message of the update that it undoes. */
-function lateVerdictOf(view: StoreView, service: Service, row: Revision, isRollingBack: boolean): Verdict {
-  const told = row.outcome === undefined ? undefined : verdictOfMessage(row.outcome);
-  if (told !== undefined && !(isRollingBack && told.result === 'rolled-back')) return told;
+/** Judges a spec that was replaced before it had a verdict. */
+function lateVerdictOf(view: StoreView, service: Service, row: Revision): Verdict {
   const spec = keptSpecOf(row) ?? service.previousSpec ?? service.spec;
   const state = new ServiceState(view, { ...service, spec, specVersion: row.specVersion });
   // All runs of a job's spec have the same revision number.

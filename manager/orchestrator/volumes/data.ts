@@ -1,6 +1,5 @@
 import type { Node } from '#proto/types/objects.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { isJob } from '#proto/types/specs.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeCopy, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
@@ -23,9 +22,7 @@ export function dataOf(view: StoreView, row: Row, uses: readonly Use[]): VolumeD
   if (row.operation !== undefined) return data;
   if (!isFollowed(row, data, uses)) return undefined;
   const known = data ?? { stamp: newStamp(view, row), state: 'new', isUnused: true };
-  const { isAdopted: _, ...located } =
-    known.nodeId === undefined ? { ...known, ...locate(view, row, usesAtData(row, uses)) } : known;
-  return isAdopted(row, uses) ? { ...located, isAdopted: true } : located;
+  return known.nodeId === undefined ? { ...known, ...locate(view, row, usesAtData(row, uses)) } : known;
 }
 
 /** An ended task of a replica does not show where the data is: the folder of its node may have been merged and removed. */
@@ -131,16 +128,4 @@ function hasRunUnreported({ nodes }: StoreView, { nodeId }: VolumeData, uses: re
   const node = nodeId && nodes.get(nodeId);
   if (node === undefined || knowsVolumes(node)) return false;
   return uses.some(({ tasks }) => tasks.some((task) => task.nodeId === nodeId && hasStarted(task)));
-}
-
-/**
- * Whether an older release has created the volume's service. The scheduler places no task before its service is a user, so
- * only then can the task of a new user have started. A service that is created later ends the adoption.
- */
-function isAdopted({ users, data }: Row, uses: readonly Use[]): boolean {
-  const added = uses.filter(
-    ({ service }) => !isJob(service.spec.mode) && !users.some(({ serviceId }) => serviceId === service.id),
-  );
-  const hasRun = added.every(({ tasks }) => tasks.some(hasStarted));
-  return hasRun && (data === undefined ? added.some(needsFollowing) : data.isAdopted === true);
 }

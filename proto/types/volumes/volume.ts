@@ -98,7 +98,7 @@ export interface VolumeData {
   readonly state: VolumeState;
   /** The node that has the data. Absent while a new volume has no task with a node. */
   readonly nodeId?: NodeId;
-  /** A release that did not follow volumes created the service: by default it starts empty if its node is lost. */
+  /** Only in state that releases before 0.7.0 have stored. It has no effect, and a migration removes it. */
   readonly isAdopted?: boolean;
   /** This generation is a complete copy of the one before, which that node may therefore delete after a day. */
   readonly movedFrom?: NodeId;

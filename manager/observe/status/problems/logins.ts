@@ -2,7 +2,6 @@ import { registryOf } from '#proto/types/image-name.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { isTerminal } from '#proto/types/states.ts';
-import { faultOf } from '../../../orchestrator/rollout/old-state.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import { isRunning } from '../../../orchestrator/slots.ts';
 import { doubtfulSlots, taskText } from './slots.ts';
@@ -28,5 +27,5 @@ function refusedTaskOf(state: ServiceState): Task | undefined {
   return doubtfulSlots(state)
     .filter(({ tasks }) => !tasks.some(isRunning))
     .map(({ tasks }) => tasks.findLast(({ status }) => isTerminal(status.state)))
-    .find((task) => task && faultOf(task.status) === 'login-refused');
+    .find((task) => task?.status.fault === 'login-refused');
 }

@@ -4,7 +4,6 @@ import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { MEMORY_BYTES, textOfAmount } from '#scheduler/demand.ts';
 import { nodeWordOf } from '../../../orchestrator/nodes/word.ts';
-import { faultOf } from '../../../orchestrator/rollout/old-state.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import { nodeNameOf, taskNameOf } from '../../../orchestrator/slots.ts';
 import { FAILURE_SHOWN_MS, serviceSubject, timeText } from './context.ts';
@@ -54,7 +53,7 @@ function killOf({ view }: ServiceFacts, task: Task): Kill | undefined {
   // The node's clock may be ahead of the managers'.
   const dated = { task, atMs: Math.min(oomKill?.atMs ?? atMs, task.updatedAtMs) };
   if (oomKill) return { ...oomKill, ...dated, full: oomKill.limitBytes ? 'limit' : 'node' };
-  if (faultOf(task.status) !== 'out-of-memory') return undefined;
+  if (task.status.fault !== 'out-of-memory') return undefined;
   const limitBytes = view.revision(task.serviceId, task.specVersion)?.task.resources?.limits?.memoryBytes;
   return { ...dated, count: 1, ...(limitBytes ? { limitBytes, full: 'unknown' } : { full: 'node' }) };
 }

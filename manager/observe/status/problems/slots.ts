@@ -6,7 +6,6 @@ import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import { lostHostText } from '../../../orchestrator/dependencies/lost-hosts.ts';
 import { waitOfFirstTasks } from '../../../orchestrator/dependencies/waiting.ts';
 import { shownTask } from '../../../orchestrator/explain/task-reason.ts';
-import { faultOf } from '../../../orchestrator/rollout/old-state.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import {
   endedByItself,
@@ -90,7 +89,7 @@ export function crashLoopOf(state: ServiceState, slot: Slot, nowMs: number): Cra
 function endedWithNode({ view }: ServiceState, { nodeId, status, createdAtMs }: Task): boolean {
   const node = nodeId && view.nodes.get(nodeId)?.status;
   const isOlder = node?.state === 'ready' && createdAtMs < (node.sinceMs ?? 0);
-  return isOlder && status.container?.exitCode === KILLED && faultOf(status) === undefined;
+  return isOlder && status.container?.exitCode === KILLED && status.fault === undefined;
 }
 
 /** Whether a program has exited with an error of its own. Codes from 128 stand for signals. */
@@ -142,7 +141,7 @@ function causeOf(state: ServiceState, slot: Slot): string | undefined {
 export function taskText({ view, service }: Pick<ServiceState, 'view' | 'service'>, task: Task): string {
   const { slot, nodeId, status } = task;
   const node = nodeId && view.nodes.get(nodeId)?.description?.hostname;
-  const note = faultOf(status) === 'out-of-memory' ? ` (${oomReasonOf({ view, service }, task)})` : '';
+  const note = status.fault === 'out-of-memory' ? ` (${oomReasonOf({ view, service }, task)})` : '';
   const ofHost = lostHostText(view, service, task);
   return `${slotName(service, slot)}${node ? ` on ${node}` : ''}: ${status.error ?? status.message}${note}${ofHost ? `; ${ofHost}` : ''}`;
 }
@@ -152,7 +151,7 @@ export function nextAfterFailure({ service }: ServiceState, task: Task): string 
   const { slot, status } = task;
   const { name } = service.spec;
   const isInHistory = ranMs(task, endedAtMs(task)) >= MEASURED_MS;
-  if (isInHistory && faultOf(status) === 'out-of-memory') return `shoal service load ${name} --since 12h`;
+  if (isInHistory && status.fault === 'out-of-memory') return `shoal service load ${name} --since 12h`;
   return status.container ? lastLinesCommand(slotName(service, slot)) : `shoal service explain ${name}`;
 }
 

@@ -50,7 +50,7 @@ export function loadOf(
 
 function nextDataOf({ data, operation }: Operating): VolumeData {
   const { kind, nodeId, stamp, standby } = operation;
-  const { isAdopted, nodeId: source, stamp: before = stamp } = data ?? {};
+  const { nodeId: source, stamp: before = stamp } = data ?? {};
   assert(
     before.uid !== stamp.uid || before.generation <= stamp.generation,
     'a commit never returns to an earlier generation',
@@ -60,7 +60,6 @@ function nextDataOf({ data, operation }: Operating): VolumeData {
     stamp,
     nodeId,
     state: kind === 'reset' ? 'new' : 'ready',
-    ...(isAdopted && { isAdopted }),
     ...(kind === 'move' && source !== undefined && { movedFrom: source }),
     ...(standby && { standbyId: standby.id }),
   };

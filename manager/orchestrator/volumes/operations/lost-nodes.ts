@@ -19,7 +19,7 @@ import {
 import type { Decision, DecisionContext } from './decision.ts';
 import { whyNoFailover, whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
-import { dataLossOf, hasFailedDisk } from './nodes.ts';
+import { dataLossOf } from './nodes.ts';
 import { failedNodesOf, outcomeOf, retryAtMs, settingLabelsOf, settingsOfVolume } from './operation.ts';
 import { chooseTarget } from './target.ts';
 
@@ -32,10 +32,6 @@ interface NodeLossPolicy {
   readonly delayMs: number;
 }
 
-/**
- * Without a label, adopted data is given up at once, as before the upgrade. That ends with its first backup: backups of the
- * empty volume would push the good ones out of the repository.
- */
 export function nodeLossPolicyOf(view: StoreView, volume: Volume): NodeLossPolicy {
   const { onNodeLoss, nodeLossDelayMs: delayMs } = settingsOfVolume(view, volume);
   const ownDelayMs = INHERITED_SETTINGS.nodeLossDelayMs.label in settingLabelsOf(view, volume) ? delayMs : 0;
@@ -45,11 +41,7 @@ export function nodeLossPolicyOf(view: StoreView, volume: Volume): NodeLossPolic
   const failsOver = (other: Volume): boolean => settingsOfVolume(view, other).onNodeLoss === 'standby';
   if (onNodeLoss === 'empty' && groupOf(view, volume).some(failsOver))
     return { action: onNodeLoss, delayMs: ownDelayMs };
-  if (onNodeLoss !== undefined) return { action: onNodeLoss, delayMs };
-  const hasCopy = (volume.lastBackup ?? volume.standby) !== undefined;
-  return !volume.data?.isAdopted || hasCopy || hasFailedDisk(view, volume.data.nodeId)
-    ? { action: 'wait', delayMs }
-    : { action: 'empty', delayMs: ownDelayMs };
+  return { action: onNodeLoss ?? 'wait', delayMs };
 }
 
 /** Returns undefined if the volume's node is not lost, no task needs the volume, or the operator decides. */

@@ -224,7 +224,11 @@ function failEverything({ view, store }: ProjectLab): void {
     failures: 1,
   } as const;
   store.write([
-    { kind: 'setTaskStatus', taskId: task.id, status: { ...task.status, state: TaskState.Failed, error } },
+    {
+      kind: 'setTaskStatus',
+      taskId: task.id,
+      status: { ...task.status, state: TaskState.Failed, error, fault: 'unhealthy' },
+    },
     {
       kind: 'setUpdateStatus',
       serviceId: service.id,

@@ -12,7 +12,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { LabelMap, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { TaskState } from '#proto/types/states.ts';
+import { type TaskFault, TaskState } from '#proto/types/states.ts';
 import { type Outcome, SimulatedCluster } from '../../leader/simulated-cluster.ts';
 
 export interface Parts extends Partial<Omit<ServiceSpec, 'task' | 'labels'>> {
@@ -176,9 +176,14 @@ export class SimulatedStack extends SimulatedCluster {
   }
 
   /** Lets a running task of a service fail once. */
-  crash(name: string, error = 'task: non-zero exit (3)'): Task {
+  crash(name: string, error = 'task: non-zero exit (3)', fault?: TaskFault): Task {
     const task = this.running(this.idOf(name))[0] as Task;
-    this.report(task, { state: TaskState.Failed, error, container: { id: 'c', exitCode: 3 } });
+    this.report(task, {
+      state: TaskState.Failed,
+      error,
+      ...(fault && { fault }),
+      container: { id: 'c', exitCode: 3 },
+    });
     return task;
   }
 

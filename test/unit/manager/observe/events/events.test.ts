@@ -150,6 +150,7 @@ test('events: a task that fails reports its node, exit code and lack of memory; 
     atMs: 1,
     message: '',
     error,
+    fault: 'out-of-memory' as const,
     container: { id: 'c', exitCode: 137 },
   };
   await lab.write({ kind: 'setDesired', taskId: stopped, desired: TaskState.Shutdown });

@@ -9,7 +9,7 @@ test('status: a refused login is named with its remedy, until a task runs', (t) 
   const problems = () => findProblems({ view: sim.view, nowMs: sim.nowMs });
   for (let failures = 0; failures < 3; failures++) {
     sim.advance(55_000);
-    sim.crash('web', `pull access denied${FAULT_WORDS['login-refused']}`);
+    sim.crash('web', `pull access denied${FAULT_WORDS['login-refused']}`, 'login-refused');
   }
   sim.advance(1_000);
   t.like(problems(), [
@@ -20,7 +20,11 @@ test('status: a refused login is named with its remedy, until a task runs', (t) 
     },
   ]);
   const held = sim.tasksOf('web').find(({ desired }) => desired === TaskState.Ready) as Task;
-  sim.report(held, { state: TaskState.Rejected, error: `pull access denied${FAULT_WORDS['login-refused']}` });
+  sim.report(held, {
+    state: TaskState.Rejected,
+    error: `pull access denied${FAULT_WORDS['login-refused']}`,
+    fault: 'login-refused',
+  });
   sim.advance(1);
   t.like(problems(), [{ kind: 'login-refused' }], 'also while the slot waits for its next task');
   sim.advance(120_000);

@@ -97,11 +97,11 @@ test('status: a crash loop shows within a minute, lasts through the longest dela
 });
 
 test('status: a crash loop leads to the last lines of its slot, or after a kill for lack of memory to the limit and the load', (t) => {
-  const after = (error: string, pauseMs = 55_000) => {
+  const after = (error: string, fault?: 'out-of-memory', pauseMs = 55_000) => {
     const sim = deployed(spec('web:1', { task: { resources: { limits: { memoryBytes: 16 * 1024 ** 2 } } } }));
     for (let crashes = 0; crashes < 3; crashes++) {
       sim.advance(pauseMs);
-      sim.crash('web', error);
+      sim.crash('web', error, fault);
     }
     sim.advance(1_000);
     const loops = problems(sim).filter(({ kind }) => kind === 'crash-loop');
@@ -109,11 +109,11 @@ test('status: a crash loop leads to the last lines of its slot, or after a kill 
   };
   t.deepEqual(after('exit (3)'), [['exit (3)', 'shoal logs shop_web.1 -n 100']]);
   t.is(
-    after('killed: out of memory', 25_000)[0]?.[1],
+    after('killed: out of memory', 'out-of-memory', 25_000)[0]?.[1],
     'shoal logs shop_web.1 -n 100',
     'too short to be measured',
   );
-  t.deepEqual(after('killed: out of memory'), [
+  t.deepEqual(after('killed: out of memory', 'out-of-memory'), [
     ['killed: out of memory (its limit is 16MiB of memory)', 'shoal service load shop_web --since 12h'],
   ]);
 });

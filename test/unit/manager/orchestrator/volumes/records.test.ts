@@ -27,7 +27,7 @@ test('records: a new volume gets the node of its first task, and is ready when t
   t.like(sim.volume('data'), {
     users: [{ serviceId: db, isBound: true }],
     labels: { a: 'b' },
-    data: { state: 'new', nodeId: 'a', stamp: { generation: 1 }, isAdopted: undefined },
+    data: { state: 'new', nodeId: 'a', stamp: { generation: 1 } },
   });
   sim.settle();
   t.is(sim.volume('data').data?.state, 'ready');
@@ -53,7 +53,7 @@ test('records: after follow=false, or when a node has the name from a driver, ta
   t.is(sim.volume('data').data, undefined);
   t.is(sim.describeTasks(db), '1:db:1@b');
   sim.deploy('db', [mount('data', { 'shoal.volume.follow': 'true' })], { on: 'b' });
-  t.like(sim.volume('data').data, { nodeId: 'b', state: 'ready', isAdopted: undefined });
+  t.like(sim.volume('data').data, { nodeId: 'b', state: 'ready' });
 
   sim.folder('nfs', 'a', { hasDriver: true });
   t.is(sim.describeTasks(sim.deploy('files', [mount('nfs')], { on: 'b' })), '1:files:1@b');
@@ -100,7 +100,7 @@ test('records: several replicas scaled to 0 and back stay unbound; scaled to 1, 
   for (const count of [3, 0]) sim.deploy('web', DATA, replicas(count));
   t.is(sim.running(sim.deploy('web', DATA, replicas(3))).length, 3);
   const [last] = sim.running(sim.deploy('web', DATA, replicas(1)));
-  t.like(sim.volume('data').data, { nodeId: last?.nodeId, state: 'ready', isAdopted: undefined });
+  t.like(sim.volume('data').data, { nodeId: last?.nodeId, state: 'ready' });
 });
 
 test('records: with the slot in the name, each slot finds its data after scaling down and up', (t) => {
@@ -205,11 +205,11 @@ test('adoption: no row is written while a manager is old; then the running task 
   const before = sim.running(db);
   sim.folder('data', 'a');
   upgrade(sim);
-  t.like(sim.volume('data').data, { nodeId: 'b', state: 'ready', isAdopted: true });
+  t.like(sim.volume('data').data, { nodeId: 'b', state: 'ready' });
   t.deepEqual(sim.running(db), before);
   sim.removeService(db);
   sim.deploy('again', DATA);
-  t.like(sim.volume('data').data, { nodeId: 'b', isAdopted: undefined });
+  t.like(sim.volume('data').data, { nodeId: 'b' });
 });
 
 test('adoption: without a running task, the node of the task that started last has the data', (t) => {
@@ -241,7 +241,7 @@ test('adoption: a node of an old release reports nothing, so its volume counts a
   const sim = new ReportingCluster();
   sim.release('a', '0.3.0');
   sim.deploy('db', DATA);
-  t.like(sim.volume('data').data, { nodeId: 'a', state: 'found', isAdopted: undefined });
+  t.like(sim.volume('data').data, { nodeId: 'a', state: 'found' });
 });
 
 test('adoption: a single folder is used; among several the task waits until a constraint or a removal decides', (t) => {

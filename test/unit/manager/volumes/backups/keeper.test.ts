@@ -1,12 +1,12 @@
 import test from 'ava';
-import { backupDueAtMs, withAdoptionsEnded } from '#manager/control/backup-state.ts';
+import { backupDueAtMs } from '#manager/control/backup-state.ts';
 import { repositoryProblems } from '#manager/observe/status/problems/volumes.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { type CheckerModules, keepRepositoriesChecked } from '#manager/volumes/backups/checker.ts';
 import { type BackupKeeperModules, keepManagersBackedUp } from '#manager/volumes/backups/keeper.ts';
 import { DAY_MS } from '#proto/base/duration.ts';
 import { nullLog } from '#proto/base/log.ts';
-import type { NodeId, SecretOrConfigId } from '#proto/types/ids.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
@@ -22,7 +22,7 @@ import {
   repositoryOfVolume,
 } from '#proto/types/volumes/repository.ts';
 import { openTestStoreWith, type TestStore } from '#test/support/local-log.ts';
-import { operationOn, STAMP, volumeOn } from '#test/support/volume-rows.ts';
+import { operationOn, volumeOn } from '#test/support/volume-rows.ts';
 import { clusterRow } from '../../leader/rows.ts';
 
 const MINUTE_MS = 60_000;
@@ -186,13 +186,4 @@ test("secrets: a volume's own label may name a secret of its stack, the swarm's 
   t.throws(() => passwordOf({ 'shoal.backup.password-secret': 'none' }), {
     message: /shoal secret create none/,
   });
-});
-
-test('restore: an adopted volume becomes one whose tasks wait for it', async (t) => {
-  const data = { stamp: STAMP, state: 'ready', nodeId: 'w1' as NodeId } as const;
-  await using opened = await open({}, undefined, volumeOn('w1', { data: { ...data, isAdopted: true } }));
-  const earlier = volumeOn('w1', { data: { ...data, isAdopted: true }, labels: { changed: 'before' } });
-  await opened.store.update({ changes: withAdoptionsEnded(opened.store.view(), [earlier]) });
-  const volume = opened.store.view().volumes.get('data');
-  t.deepEqual([volume?.data, volume?.labels], [data, { changed: 'before' }]);
 });

@@ -32,10 +32,6 @@ function backedUp(cluster: OperatedCluster, labels: LabelMap): ServiceId {
   return db;
 }
 
-function adopt(cluster: OperatedCluster): void {
-  cluster.changeVolume('data', ({ data }) => (data ? { data: { ...data, isAdopted: true } } : {}));
-}
-
 test('restore: the task runs until the backup is read, then continues with the next generation', (t) => {
   const cluster = new OperatedCluster();
   const db = cluster.database(['data'], REPOSITORY);
@@ -120,34 +116,12 @@ test('on-node-loss=restore: without a backup nothing is replaced', (t) => {
   t.regex(cluster.obstacle('data'), /has no backup: run "shoal volume reset data"/);
 });
 
-test('adopted data: starts empty at once, unless it has a label, a backup, no task or no other node', (t) => {
-  const afterLoss = (prepare: (cluster: OperatedCluster) => unknown): string => {
-    const cluster = new OperatedCluster();
-    prepare(cluster);
-    adopt(cluster);
-    cluster.lose('a');
-    return cluster.describe('data');
-  };
-  t.is(
-    afterLoss((cluster) => cluster.database()),
-    'b 2 ready',
-  );
-  t.is(
-    afterLoss((cluster) => cluster.database(['data'], { 'shoal.volume.on-node-loss': 'wait' })),
-    'a 1 ready',
-  );
-  t.is(
-    afterLoss((cluster) => backedUp(cluster, REPOSITORY)),
-    'a 1 ready',
-  );
-  t.is(
-    afterLoss((cluster) => cluster.scale(cluster.database(), 0)),
-    'a 1 ready',
-  );
-  t.is(
-    afterLoss((cluster) => cluster.deploy('db', [mount('data')], { on: 'a' })),
-    'a 1 ready',
-  );
+test('adopted data: its task waits for the lost node, also before the mark is removed', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database();
+  cluster.changeVolume('data', ({ data }) => (data ? { data: { ...data, isAdopted: true } } : {}));
+  cluster.lose('a');
+  t.is(cluster.describe('data'), 'a 1 ready');
 });
 
 test('remove: is refused while a service names the volume, and waits for the task of a removed one', (t) => {
