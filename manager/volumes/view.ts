@@ -73,7 +73,6 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     Name: id,
     ...stateOf(view, volume, nowMs),
     Followed: data !== undefined,
-    Adopted: data?.isAdopted ?? false,
     ...(data && dataView(view, volume, data)),
     Users: userViews(view, volume),
     Labels: labels,

@@ -31,8 +31,6 @@ export interface VolumeView {
   readonly Message?: string;
   /** Tasks run where the data is. Otherwise each node has its own directory, and `Message` says why. */
   readonly Followed: boolean;
-  /** A release that did not follow volumes created the service. */
-  readonly Adopted: boolean;
   /** The node that has the data. */
   readonly Node?: string;
   readonly NodeID?: string;

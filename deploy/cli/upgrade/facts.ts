@@ -11,20 +11,22 @@ export async function readUpgradeFacts(client: EngineClient, target: string): Pr
     callApi(client, 'GET /services'),
     readVolumes(client),
   ]);
-  const { checkAdoption } = await import('../volume/adoption.ts');
+  const { migrationRisks } = await import('./migrations.ts');
   const { readDefaultsFacts } = await import('./defaults/facts.ts');
   const { changedDefaults } = await import('./defaults/risks.ts');
   const hasWorkers = nodes.some(({ Spec }) => Spec.Role === 'worker');
   return {
     target,
-    changes: changedDefaults(await readDefaultsFacts(client, services, hasWorkers)),
+    changes: [
+      ...changedDefaults(await readDefaultsFacts(client, services, hasWorkers)),
+      ...migrationRisks(services, volumes),
+    ],
     nodes: nodes.map(nodeOf),
     services: services.map(({ Spec: { Name, Mode, EndpointSpec } }) => ({
       name: Name,
       ...(Mode.Replicated && { replicas: Mode.Replicated.Replicas }),
       hasHostPorts: EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ?? false,
     })),
-    volumeRisks: checkAdoption(volumes, services),
   };
 }
 

@@ -8,8 +8,6 @@ export interface UpgradeFacts {
   readonly target: string;
   readonly nodes: readonly UpgradeNode[];
   readonly services: readonly UpgradeService[];
-  /** Volumes that the upgrade adopts remain a risk afterwards, until the operator opts in. */
-  readonly volumeRisks: readonly Finding[];
   /** What the new release does differently. */
   readonly changes: readonly Finding[];
 }
@@ -42,7 +40,7 @@ export interface UpgradePlan {
 const ORDER = { manager: 0, leader: 1, worker: 2 } as const;
 
 /** Returns the order of an upgrade and what can go wrong. */
-export function planUpgrade({ target, nodes, services, volumeRisks, changes }: UpgradeFacts): UpgradePlan {
+export function planUpgrade({ target, nodes, services, changes }: UpgradeFacts): UpgradePlan {
   const steps = nodes
     .map((node) => ({ ...node, isDone: node.release === target }))
     .sort((a, b) => ORDER[a.role] - ORDER[b.role] || (a.name < b.name ? -1 : 1));
@@ -53,10 +51,7 @@ export function planUpgrade({ target, nodes, services, volumeRisks, changes }: U
   return {
     steps,
     ...(old.length > 0 && { waits }),
-    risks:
-      old.length === 0
-        ? volumeRisks
-        : [...nodeRisks(nodes), ...serviceRisks(services), ...volumeRisks, ...changes, BACKUP],
+    risks: old.length === 0 ? [] : [...nodeRisks(nodes), ...serviceRisks(services), ...changes, BACKUP],
   };
 }
 

@@ -27,7 +27,7 @@ export const LIFECYCLE_SETTINGS = {
     label: 'shoal.run-once',
     type: BOOLEAN,
     fallback: 'false',
-    help: 'A task that exits with 0 is done, whatever its restart policy. `shoal deploy` sets this for a new service without `restart` that is not a server.',
+    help: 'A task that exits with 0 is done, whatever its restart policy. `shoal deploy` sets this for a service without `restart` that is not a server.',
     since: '0.6.0',
     modes: ['replicated', 'global'],
   },

@@ -9,7 +9,6 @@ const FACTS: UpgradeFacts = {
   target: '0.2.0',
   nodes: [node('w1', 'worker'), node('m1', 'leader'), node('m3', 'manager'), node('m2', 'manager')],
   services: [{ name: 'web', replicas: 3, hasHostPorts: false }],
-  volumeRisks: [],
   changes: [],
 };
 

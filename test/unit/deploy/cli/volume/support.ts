@@ -1,5 +1,4 @@
 import type { Client } from '#deploy/cli/volume/requests.ts';
-import type { ServiceJson } from '#proto/api/docker.ts';
 import type { OutcomeView, VolumeView } from '#proto/api/volumes.ts';
 
 export const AT = '2026-01-01T00:00:00.000Z';
@@ -10,7 +9,6 @@ export function volumeView(changes: Partial<VolumeView> = {}): VolumeView {
     Name: 'data',
     State: 'ready',
     Followed: true,
-    Adopted: false,
     Node: 'w1',
     NodeID: 'id-w1',
     Generation: 1,
@@ -35,18 +33,6 @@ export function outcome(Kind: OutcomeView['Kind'], error?: string): OutcomeView 
     Failures: error ? 1 : 0,
     ...(error && { Error: error }),
   };
-}
-
-export function serviceWith(Mode: ServiceJson['Spec']['Mode'], ...Mounts: object[]): ServiceJson {
-  const ContainerSpec = {
-    Image: 'db',
-    Mounts: Mounts.map((mount) => ({ Type: 'volume', Target: '/data', ...mount })),
-  };
-  return {
-    ID: 'db',
-    Version: { Index: 1 },
-    Spec: { Name: 'db', Mode, TaskTemplate: { ContainerSpec } },
-  } as never;
 }
 
 /** Returns a client that gives these replies in turn, and then the last one. It throws those that are errors. */

@@ -88,14 +88,14 @@ test('a new service that keeps failing is reported within 15 seconds, also witho
 });
 
 test('a new service fails with its first task that is unhealthy or may not be restarted', (t) => {
-  for (const [condition, error, message] of [
-    ['any', `task: non-zero exit (143): ${FAULT_WORDS.unhealthy}: 503`, 'is unhealthy: 503'],
-    ['none', 'exit 3', 'failed: exit 3'],
+  for (const [condition, error, message, fault] of [
+    ['any', `task: non-zero exit (143): ${FAULT_WORDS.unhealthy}: 503`, 'is unhealthy: 503', 'unhealthy'],
+    ['none', 'exit 3', 'failed: exit 3', undefined],
   ] as const) {
     const sim = new SimulatedStack();
     sim.submit([spec('web:1', { task: { restart: { condition } } })]);
     sim.settle();
-    sim.crash('web', error);
+    sim.crash('web', error, fault);
     t.is(sim.finish(), 'rolled-back');
     t.is(sim.status().failure?.message, `task shop_web.1 ${message}`);
     t.is(sim.seconds(), 0);
