@@ -1,4 +1,3 @@
-import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Revision } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -57,8 +56,8 @@ export interface Demand {
   readonly volumePlugins: readonly string[];
   /** The task mounts a cluster volume. */
   readonly clusterVolumes: boolean;
-  /** The encrypted networks of the task. A node must be able to encrypt them in their mode. */
-  readonly encrypted?: readonly { readonly name: string; readonly mode: EncryptionMode }[] | undefined;
+  /** The name of an encrypted network of the task, whose node must therefore be in the WireGuard tunnel. */
+  readonly encryptedNetwork?: string | undefined;
   /** The task is on an overlay network or publishes ports through the routing mesh, so its node needs a mesh index. */
   readonly usesMesh?: boolean;
   /** Features of the revision that older releases do not know. A node of such a release would run the task without them. */

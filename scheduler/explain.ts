@@ -1,5 +1,4 @@
 import { conditionText, type NodeCondition } from '#proto/types/conditions.ts';
-import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { isKnownKey } from './comparisons.ts';
@@ -142,18 +141,10 @@ export const explanations = {
     remedy: `remove unused nodes with "docker node rm" or exclude ${namesOf(loads)} with a constraint`,
   }),
 
-  encryption: ({ loads, demand: { encrypted = [] } }) => ({
-    summary: `network encryption not supported on ${counted(loads.length)}`,
-    details: joined(
-      loads,
-      encrypted.map(({ name, mode }) =>
-        cause(
-          `network ${name} needs ${ENCRYPTION_NEEDS[mode]} and Shoal 0.3.0 or later`,
-          ({ node }) => !node.description?.encryptionModes?.includes(mode),
-        ),
-      ),
-    ),
-    remedy: `see "shoal doctor" on ${namesOf(loads)}`,
+  encryption: ({ loads, demand }) => ({
+    summary: `WireGuard not on yet on ${counted(loads.length)}`,
+    details: `the encrypted network ${demand.encryptedNetwork} needs it`,
+    remedy: 'wait a few seconds, or solve what "shoal cluster tunnels" shows',
   }),
 
   neighbours: ({ loads, demand: { neighbours = [] } }) => {

@@ -1,6 +1,7 @@
 import { countsAsManager } from '#proto/types/access/confinement.ts';
 import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
+import { requiresTunnel } from '#proto/types/wireguard.ts';
 import { avoidedConditions, barringConditions } from './conditions.ts';
 import { meetsConstraints, meetsPlatforms } from './constraints.ts';
 import { type Demand, hasVolumePlugin } from './demand.ts';
@@ -58,8 +59,8 @@ const FILTERS: readonly Filter[] = [
     name: 'mesh',
   },
   {
-    meetsRequirements: ({ node }, { encrypted = [] }) =>
-      encrypted.every(({ mode }) => node.description?.encryptionModes?.includes(mode)),
+    meetsRequirements: ({ node }, { encryptedNetwork }) =>
+      encryptedNetwork === undefined || requiresTunnel(node.description?.wireguard),
     name: 'encryption',
   },
   {

@@ -23,7 +23,7 @@ export interface DetachedProcessOpts<Config> {
   /** Control group of the process, below the root of each hierarchy. */
   readonly group: string;
   readonly program: DetachedProgram;
-  /** What the process does, for messages: "encrypts overlay networks". */
+  /** What the process does, for messages: "sends headers of the PROXY protocol". */
   readonly purpose: string;
   /** Whether this configuration needs no process. */
   readonly isIdle: (config: Config) => boolean;
@@ -31,7 +31,7 @@ export interface DetachedProcessOpts<Config> {
 
 /** The process's answer when it has applied its configuration. */
 export interface DetachedReply {
-  /** Error messages by VXLAN id or port; key 0 is for an error that affects all of them. */
+  /** Error messages by port; key 0 is for an error that affects all of them. */
   readonly failures: Readonly<Record<number, string>>;
 }
 

@@ -22,13 +22,13 @@ import {
 } from '../core/linux/net/netns.ts';
 import { TableChanger } from '../core/linux/net/nftables.ts';
 import { canBind, hasGlobalIpv6, openSockets, type SocketRow } from '../core/linux/net/procnet.ts';
-import type { NetlinkError } from '../core/linux/net/rtnetlink.ts';
+import { changeNetwork, type NetlinkError } from '../core/linux/net/rtnetlink.ts';
 import type { PortBinding } from '../core/networks/node-network.ts';
 import { inScratchNamespace, probeTables, type TableSupport } from './kernel/probe.ts';
 import { type NamespaceWatch, type WatchOpts, watchNamespace } from './namespace-watch.ts';
 import { chainRequests } from './netlink/chains.ts';
 import { canTranslate } from './netlink/programs.ts';
-import { changeWithTaps } from './netlink/taps.ts';
+import { netlinkRequest } from './netlink/requests.ts';
 import { conflictsWithSocket } from './plan/choose-ports.ts';
 import type { IsolatedDevices } from './plan/context.ts';
 import type { NetworkCommand } from './plan/network-command.ts';
@@ -119,7 +119,7 @@ export function linuxNetMachine(modules: {
   let support: Promise<TableSupport> | undefined;
   return {
     commands: {
-      change: changeWithTaps,
+      change: (netns, commands) => changeNetwork(netns, commands.map(netlinkRequest)),
       changeChains: (netns, table, chains) => tables.change(netns, chainRequests(table, chains)),
       loadNft: (netns, script) => runNftScript(netns, script, [], modules),
       checkNft: (netns, script) => runNftScript(netns, script, ['--check'], modules),

@@ -9,12 +9,10 @@ import { linuxFirewallPrograms } from '../core/linux/net/firewall-programs.ts';
 import { closeForwarding } from '../core/linux/net/forwarding.ts';
 import type { LocalNetwork, NodeNetwork } from '../core/networks/node-network.ts';
 import type { SocketStore } from './dns/resolver.ts';
-import { KernelEncryption } from './encryption/kernel-encryption.ts';
-import { OverlayEncryption } from './encryption/overlay-encryption.ts';
-import { type TunnelProcess, tunnelProcess } from './encryption/tunnel-process.ts';
 import { FirewallWatch } from './firewall-watch.ts';
 import { devicesToTrust } from './firewalld.ts';
 import { hasOtherInstances } from './firewalls.ts';
+import { forgetFormerEncryption, refuseFormerEncryption } from './former-encryption.ts';
 import { type InstanceModules, Obstacles, removeInstance, removeLeftovers } from './kernel/instances.ts';
 import type { TableSupport } from './kernel/probe.ts';
 import { LinuxNodeNetwork } from './linux-node-network.ts';
@@ -72,6 +70,8 @@ export async function openNodeNetwork(
   opts: NodeNetworkOpts,
   modules: NodeNetworkModules,
 ): Promise<NodeNetwork> {
+  checkNodeNetwork(opts);
+  forgetFormerEncryption(recordsDir(opts));
   const names = instanceNames(opts.instance);
   const machine = modules.machine ?? linuxNetMachine(modules);
   // The probe runs while the rest of the daemon starts.
@@ -92,10 +92,6 @@ export async function openNodeNetwork(
       ...modules,
       machine,
       wanted,
-      encryption: new OverlayEncryption({
-        tunnel: tunnelOf(opts, modules),
-        kernel: new KernelEncryption(recordsDir(opts), modules),
-      }),
       wireguard: new WireguardTunnel(wireguardOf(opts), modules),
       proxy: proxyOf(opts, modules),
       obstacles: new Obstacles(names, { ...modules, machine }),
@@ -118,6 +114,11 @@ export async function openNodeNetwork(
   return network;
 }
 
+/** Throws FAILED_PRECONDITION if this release cannot take over the network of running containers. Changes nothing. */
+export function checkNodeNetwork(opts: Pick<NodeNetworkOpts, 'execRoot'>): void {
+  refuseFormerEncryption(recordsDir(opts), netnsDir(opts));
+}
+
 /** Removes everything that an instance created in this namespace, whether its daemon runs or not. */
 export async function teardownNodeNetwork(
   opts: Pick<NodeNetworkOpts, 'instance' | 'execRoot'>,
@@ -126,7 +127,6 @@ export async function teardownNodeNetwork(
   const names = instanceNames(opts.instance);
   const bridges = bridgesOf(names, new NetworkRecords(recordsDir(opts)).read().locals);
   await using machine = linuxNetMachine(modules);
-  await tunnelOf(opts, modules).apply({ local: '', port: 0, peers: [], networks: [] });
   await proxyOf(opts, modules).end();
   await maybeCloseForwarding(names, modules);
   const problem = await removeInstance(names, { netnsDir: netnsDir(opts), bridges }, { ...modules, machine });
@@ -169,15 +169,6 @@ function logMissing({ missing }: TableSupport, log: Log): void {
     const { option, lost = 'containers get no network, or services no load balancing' } = feature;
     log.warn('the kernel lacks a feature', { option, effect: lost, remedy: remedyFor(feature) });
   }
-}
-
-/** The process that encrypts the packets of this instance. */
-function tunnelOf(
-  opts: Pick<NodeNetworkOpts, 'instance' | 'execRoot'>,
-  modules: Pick<NodeNetworkModules, 'clock' | 'log'>,
-): TunnelProcess {
-  const group = `/shoal/${opts.instance || 'default'}.tunnel`;
-  return tunnelProcess({ directory: recordsDir(opts), group }, modules);
 }
 
 function wireguardOf(opts: Pick<NodeNetworkOpts, 'instance' | 'execRoot'>): DeviceOpts {

@@ -9,7 +9,6 @@ import type { NetworkState } from '#proto/types/assignments.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
 import type { NamespaceFailure } from './apply.ts';
 import { DataPlane, type DataPlaneOpts } from './data-plane.ts';
-import type { OverlayEncryption } from './encryption/overlay-encryption.ts';
 import { type FactsOpts, type NetworkNeeds, NodeFactsReader } from './facts.ts';
 import type { FlowRemover } from './flow-remover.ts';
 import { causeOf, failuresText } from './kernel/failures.ts';
@@ -38,7 +37,6 @@ export interface ReconcilerModules {
   readonly machine: NetMachine;
   readonly wanted: DesiredNetworkState;
   readonly flows: FlowRemover;
-  readonly encryption?: OverlayEncryption;
   readonly wireguard?: WireguardTunnel;
   readonly proxy?: PortProxy;
   readonly obstacles?: Pick<Obstacles, 'clear'>;
@@ -147,7 +145,7 @@ export class NetworkReconciler implements AsyncDisposable {
       const isDamaged = this.#plane.isDamaged();
       this.#maybeRestoreSettings();
       this.#plane.maybeOpenForwarding();
-      if ((await this.#hasMachineChanged()) || this.#isRepairDue(isDamaged)) await this.#runs.run();
+      if (this.#hasMachineChanged() || this.#isRepairDue(isDamaged)) await this.#runs.run();
       await this.#modules.wireguard?.repair();
     } finally {
       this.#reportConditions();
@@ -162,19 +160,19 @@ export class NetworkReconciler implements AsyncDisposable {
 
   /**
    * Whether the plan is outdated: forwarding between non-Shoal devices was switched on or off, the node gained or lost IPv6,
-   * a program opened or closed a loopback port of a service, ESP keys were deleted, or the proxy process listens on other ports.
+   * a program opened or closed a loopback port of a service, or the proxy process listens on other ports.
    */
-  async #hasMachineChanged(): Promise<boolean> {
+  #hasMachineChanged(): boolean {
     const context = this.#plane.plan?.context;
     if (context === undefined) return false;
     const { apart, ipv6, translates, lacks } = context;
-    const { machine, encryption, proxy } = this.#modules;
+    const { machine, proxy } = this.#modules;
     const now = machine.neededIsolation(ipv6);
     if (now.ipv4 !== apart.ipv4 || now.ipv6 !== apart.ipv6) return true;
     const ports = this.#portNeeds();
     if (translates !== this.#facts.translates(ports, lacks)) return true;
     if (this.#facts.haveBusyPortsChanged(ports.loopbackPorts)) return true;
-    return proxy?.hasMoved === true || (await encryption?.isDamaged(context)) === true;
+    return proxy?.hasMoved === true;
   }
 
   #isRepairDue(isDamaged: boolean): boolean {
@@ -250,7 +248,7 @@ export class NetworkReconciler implements AsyncDisposable {
   }
 
   async #run(): Promise<readonly NamespaceFailure[]> {
-    const { wanted, flows, encryption, wireguard, proxy } = this.#modules;
+    const { wanted, flows, wireguard, proxy } = this.#modules;
     const input = wanted.input(await this.#readFacts());
     // Continue if saving fails: only the next daemon needs the record, and traffic must not depend on the disk.
     const unsaved = await wanted.saveCluster(input).then(
@@ -259,15 +257,13 @@ export class NetworkReconciler implements AsyncDisposable {
     );
     if (isAddressReused(flows.pending, this.#reached, input.cluster, this.plan?.context)) await flows.idle();
     await wireguard?.prepare(input);
-    const failures = [...((await encryption?.prepare(input)) ?? [])];
     const proxied = await proxy?.prepare(input.cluster, this.#opts.names);
-    failures.push(...(proxied?.failures ?? []), ...(await this.#changeKernel({ ...input, ...proxied })));
+    const failures = await this.#changeKernel({ ...input, ...proxied });
     await proxy?.finish();
     const plan = this.plan as Plan;
-    failures.push(...((await encryption?.apply(input, plan.context)) ?? []));
     await wireguard?.apply(input, plan.context);
     this.#follow(input, plan);
-    return [...failures, ...unsaved];
+    return [...(proxied?.failures ?? []), ...failures, ...unsaved];
   }
 
   #readFacts(): Promise<NodeFacts> {

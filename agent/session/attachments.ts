@@ -6,7 +6,8 @@ import type { Log } from '#proto/base/log.ts';
 import { assignedNetwork } from '#proto/convert/assignments.ts';
 import type { AttachReply } from '#proto/gen/shoal.ts';
 import type { NetworkInfo, NodeAssignments } from '#proto/types/assignments.ts';
-import { type AttachmentId, attachmentId, parseAttachmentId } from '#proto/types/ids.ts';
+import { type AttachmentId, attachmentId, type NetworkId, parseAttachmentId } from '#proto/types/ids.ts';
+import { requiresTunnel } from '#proto/types/wireguard.ts';
 import type { AttachableNetworks, ClusterAttachment, ClusterNetworkRequest } from '../core/engine.ts';
 import type { AttachedContainer } from '../core/networks/network-membership.ts';
 import { ipv4For } from '../net/plan/ipv6.ts';
@@ -25,6 +26,8 @@ const ASK_AGAIN_AFTER_MS = 100;
 const ARRIVAL_MS_MAX = 10_000;
 /** How long `release` waits for the managers to free the address, so that the network can be removed right afterwards. */
 const RELEASE_MS_MAX = 2_000;
+/** How long a container waits for the switch to WireGuard that its encrypted network has begun. */
+const TUNNEL_MS_MAX = 45_000;
 const RETRY_MS = 5_000;
 const FIND_MS_MAX = 2_000;
 
@@ -63,6 +66,7 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
       await this.#until(() => this.#addressOf(id) === address, ARRIVAL_MS_MAX);
       if (this.#addressOf(id) !== address)
         throw unreachable(request.network, 'the managers have not sent the network to this node in time');
+      await this.#awaitTunnel(networkId, networkName);
       this.#used.set(id, { networkId, request, address });
       return {
         networkId,
@@ -113,6 +117,19 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
     this.#stopping.abort(new ShoalError('UNAVAILABLE', 'this node is stopping or leaves the swarm'));
     this.#cancelRetry();
     for (const changed of [...this.#listeners]) changed();
+  }
+
+  /** Throws UNAVAILABLE if the network is encrypted and WireGuard is not on in time. */
+  async #awaitTunnel(networkId: string, name: string): Promise<void> {
+    const isUsable = (): boolean =>
+      !this.#assigned.networks.get(networkId as NetworkId)?.encryption ||
+      requiresTunnel(this.#assigned.self.wireguard);
+    await this.#until(isUsable, TUNNEL_MS_MAX);
+    if (isUsable()) return;
+    throw new ShoalError(
+      'UNAVAILABLE',
+      `Could not attach to network ${name}: it is encrypted, and WireGuard is not on yet: see "shoal cluster tunnels"`,
+    );
   }
 
   /** Returns the address that the managers have for an attachment of this node, if the node also knows its network. */

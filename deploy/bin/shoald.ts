@@ -1,3 +1,4 @@
+import { checkNodeNetwork } from '#agent/net/open.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { checkOpts } from '../node/config/check-opts.ts';
 import { type ReadOpts, readFlags } from '../node/config/flags.ts';
@@ -13,7 +14,9 @@ function read(): ReadOpts {
   return config;
 }
 
-function reportValid({ ignored }: Pick<ReadOpts, 'ignored'>): void {
+/** `shoal upgrade apply` runs this with the new package on every node before it installs one. */
+function reportValid({ opts, ignored }: Pick<ReadOpts, 'opts' | 'ignored'>): void {
+  checkNodeNetwork(opts);
   for (const { setting, because } of ignored) console.error(`shoald: ${setting} has no effect: ${because}`);
   console.log('configuration OK');
 }

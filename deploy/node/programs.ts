@@ -20,7 +20,7 @@ export const LINUX_PROGRAMS: readonly LinuxProgram[] = [
   { name: 'unshare', package: 'util-linux', lost: 'the daemon does not start with --userns-remap' },
   { name: 'setpriv', package: 'util-linux', lost: 'this node cannot serve HTTP routes' },
   { name: 'haproxy', package: 'haproxy', lost: 'this node cannot serve HTTP routes' },
-  { name: 'wg', package: 'wireguard-tools', lost: 'this node cannot use WireGuard' },
+  { name: 'wg', package: 'wireguard-tools', lost: 'this node cannot use WireGuard or encrypted networks' },
   { name: 'rsync', package: 'rsync', lost: 'volumes cannot move to or from this node' },
   { name: 'restic', package: 'restic', lost: 'volumes on this node cannot be backed up or restored' },
 ];

@@ -1,8 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { parseCidrAddress } from '#proto/base/ip.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
-import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
 import { type AttachmentId, attachmentId, type NodeId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Network } from '#proto/types/objects.ts';
 import { ipv4AddressFor } from '../allocator/dual-stack.ts';
@@ -62,7 +61,6 @@ export class Attachments {
         ? ipv4AddressFor(found, request.address)
         : request.address;
       checkRequestedAddress(found, address);
-      checkEncryption(view, found, request.nodeId);
       const attachment = attachmentOf(view, found, { ...request, address });
       await store.update({ changes: [{ kind: 'putAttachment', attachment }] });
       return found;
@@ -111,14 +109,6 @@ function findAttachable(view: StoreView, ref: string): Network {
     );
   const reason = `rpc error: code = PermissionDenied desc = network ${network.spec.name} not manually attachable`;
   throw new ShoalError('FORBIDDEN', `Could not attach to network ${ref}: ${reason}`);
-}
-
-function checkEncryption(view: StoreView, { spec, encryption }: Network, nodeId: NodeId): void {
-  const modes = view.nodes.get(nodeId)?.description?.encryptionModes ?? [];
-  if (encryption === undefined || modes.includes(encryption.mode)) return;
-  throw refused(
-    `this node cannot encrypt network ${spec.name}: it needs ${ENCRYPTION_NEEDS[encryption.mode]} and Shoal 0.3.0 or later`,
-  );
 }
 
 function checkRequestedAddress(network: Network, text: string): void {

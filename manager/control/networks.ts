@@ -1,17 +1,17 @@
-import type { Clock } from '#proto/base/clock.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { NetworkEncryption } from '#proto/types/encryption.ts';
-import { ENCRYPTED_OPTION, newEncryption } from '#proto/types/encryption.ts';
+import { ENCRYPTED, ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { type NetworkId, newId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Network, Stored } from '#proto/types/objects.ts';
 import { isPredefined, type NetworkSpec, networkIdsOf, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { checkAddressing } from '../allocator/networks.ts';
 import { isOverlay } from '../orchestrator/endpoints.ts';
 import { hasTasksOn, networkRemoval } from '../orchestrator/network-tasks.ts';
-import { withoutStoredFields } from '../store/unstored.ts';
+import { switchedOn, withWireguard } from '../orchestrator/nodes/wireguard.ts';
+import { retryOutOfSequence } from '../store/retry.ts';
 import { type Store, type StoreView, wholeOf } from '../store/view.ts';
+import { requireCluster } from './cluster.ts';
 import { findNetwork } from './lookup.ts';
 import { checkName } from './names.ts';
 import { findIngress } from './service-networks.ts';
@@ -20,7 +20,6 @@ export interface NetworksModules {
   readonly store: Pick<Store, 'view' | 'update'>;
   readonly mutex: Mutex;
   readonly random: Random;
-  readonly clock: Pick<Clock, 'wallMs'>;
 }
 
 const INTERNAL_LABEL = 'com.docker.swarm.internal';
@@ -42,9 +41,9 @@ export class Networks {
    * taken.
    */
   create(spec: NetworkSpec): Promise<NetworkId> {
-    const { store, mutex, random, clock } = this.#modules;
+    const { store, mutex, random } = this.#modules;
     return mutex.run(async () => {
-      const network = newNetwork(store.view(), spec, { random, nowMs: clock.wallMs() });
+      const network = newNetwork(store.view(), spec, { random });
       await store.update({ changes: [{ kind: 'putNetwork', network }] });
       return network.id;
     });
@@ -60,25 +59,17 @@ export class Networks {
   }
 
   /**
-   * Marks the network's keys as due for rotation; the leader rotates them within a minute. All ESP networks share their keys
-   * and rotate together. Throws INVALID_ARGUMENT if the network is not encrypted.
+   * Makes every node replace its WireGuard key, because all networks share the tunnel. Throws INVALID_ARGUMENT if the network is
+   * not encrypted.
    */
   rotateKeys(ref: string): Promise<NetworkId> {
-    const { store, mutex } = this.#modules;
-    return mutex.run(async () => {
+    const { store } = this.#modules;
+    return retryOutOfSequence(async () => {
       const { id, spec, encryption } = findNetwork(store.view(), ref);
       if (encryption === undefined) throw invalid(`network ${spec.name} is not encrypted`);
-      const newest = encryption.keys.at(-1)?.secret;
-      const sharing = [...store.view().networks.all()].filter(
-        (network) => network.encryption?.keys.at(-1)?.secret === newest,
-      );
-      await store.update({
-        expects: sharing.map((network) => ({ table: 'network', id: network.id, version: network.version })),
-        changes: sharing.map((network) => ({
-          kind: 'putNetwork',
-          network: { ...withoutStoredFields(network), encryption: { ...encryption, rotatedAtMs: 0 } },
-        })),
-      });
+      const cluster = requireCluster(store.view());
+      const { keyRotations = 0, ...settings } = switchedOn(cluster.wireguard);
+      await store.update(withWireguard(cluster, { ...settings, keyRotations: keyRotations + 1 }));
       return id;
     });
   }
@@ -116,19 +107,19 @@ export interface CreationContext {
   readonly nowMs: number;
 }
 
-/** Returns the row of a new network. Throws like `Networks.create`. */
+/** Returns the row of a new network. Throws like `Networks.create`. The leader turns WireGuard on for an encrypted one. */
 export function newNetwork(
   view: StoreView,
   spec: NetworkSpec,
-  { random, nowMs }: CreationContext,
+  { random }: Pick<CreationContext, 'random'>,
 ): Omit<Network, keyof Stored> {
   checkNetworkSpec(spec);
   checkAgainstOthers(view, spec);
-  const encryption = isOverlay({ spec }) ? encryptionFor(view, spec, nowMs, random) : undefined;
+  const isEncrypted = isOverlay({ spec }) && ENCRYPTED_OPTION in (spec.options ?? {});
   return {
     id: newId<'network'>(random),
     spec: { driver: 'overlay', ...spec },
-    ...(encryption === undefined ? {} : { encryption }),
+    ...(isEncrypted && { encryption: ENCRYPTED }),
   };
 }
 
@@ -213,32 +204,4 @@ function isUnused(view: StoreView, network: Network): boolean {
 
 function notYet(name: string, what: string): ShoalError {
   return new ShoalError('NOT_IMPLEMENTED', `network ${name}: ${what} not supported yet`);
-}
-
-/**
- * Returns the encryption mode and keys of a new network; undefined if it is not encrypted. The mode is `esp` if every node
- * that can encrypt supports ESP. It never changes later, because existing containers would lose their connections. Throws
- * FAILED_PRECONDITION if no node can encrypt.
- */
-export function encryptionFor(
-  view: StoreView,
-  { name, options = {} }: NetworkSpec,
-  atMs: number,
-  random: Pick<Random, 'bytes'>,
-): NetworkEncryption | undefined {
-  if (!(ENCRYPTED_OPTION in options)) return undefined;
-  const modes = [...view.nodes.all()].flatMap(({ description }) => {
-    const own = description?.encryptionModes ?? [];
-    return own.length > 0 ? [own] : [];
-  });
-  if (modes.length === 0)
-    throw refused(
-      `network ${name}: no node can encrypt it: nodes need Shoal 0.3.0 or later, and ESP in the kernel or the device /dev/net/tun`,
-    );
-  // WireGuard takes the place of either mode. Nodes behind NAT have only this one.
-  if (view.cluster?.wireguard || !modes.every((own) => own.includes('esp')))
-    return newEncryption('userspace', atMs, random);
-  // All ESP networks share their keys: the kernel selects a key by source and destination node, not by network.
-  for (const { encryption } of view.networks.all()) if (encryption?.mode === 'esp') return encryption;
-  return newEncryption('esp', atMs, random);
 }

@@ -20,7 +20,6 @@ import { ClockSteps } from '../leader/clock-steps.ts';
 import { runDuty } from '../leader/duty.ts';
 import { type LeaderInput, LeaderLoop } from '../leader/loop.ts';
 import { MemoryEstimator } from '../leader/memory-estimator.ts';
-import { rotateNetworkKeys } from '../leader/network-keys.ts';
 import { keepNodes } from '../leader/node-keeper.ts';
 import { syncRaftMembership } from '../leader/role-keeper.ts';
 import { advanceRootRotations } from '../leader/root-keeper.ts';
@@ -128,7 +127,6 @@ function dutiesOfTerm(
       keepDns(dnsModules(store, given), signal),
       removeExpiredCredentials({ ...modules, store }, signal),
       advanceRootRotations({ ...modules, store }, signal),
-      rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
     ]).finally(unsubscribe);
   };
 }

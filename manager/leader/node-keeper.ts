@@ -15,7 +15,11 @@ const PAUSE_MS = 50;
 /** Carries out a switch to or from WireGuard, and requested reboots, while this manager leads. */
 export function keepNodes(modules: NodeKeeperModules, signal: AbortSignal): Promise<void> {
   const step = (): Promise<number | undefined> => takeStep(modules);
-  return runDuty({ name: 'nodes', tables: ['node', 'cluster'], pauseMs: PAUSE_MS, step }, modules, signal);
+  return runDuty(
+    { name: 'nodes', tables: ['node', 'cluster', 'network'], pauseMs: PAUSE_MS, step },
+    modules,
+    signal,
+  );
 }
 
 async function takeStep({

@@ -233,6 +233,7 @@ interface SwarmJson extends Meta {
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
   readonly DefaultAddrPool?: List<string>;
   readonly SubnetSize?: number;
+  readonly DataPathPort: number;
 }
 
 export interface EventJson {

@@ -6,7 +6,7 @@ import type {
   WireguardSettings,
   WireguardStage,
 } from '../types/wireguard.ts';
-import { flag, id, list, messageConverter, optional, text, uint32, word } from './shape.ts';
+import { flag, id, list, messageConverter, optional, since, text, uint32, word } from './shape.ts';
 
 const stage = word<WireguardStage>('stage of WireGuard', { accept: true, send: true, require: true });
 
@@ -15,6 +15,7 @@ export const wireguardSettings = messageConverter<WireguardSettings, wire.Wiregu
   {
     port: uint32,
     stage,
+    keyRotations: optional(uint32),
   },
 );
 
@@ -24,6 +25,7 @@ export const clusterWireguard = messageConverter<ClusterWireguard, wire.ClusterW
     port: uint32,
     stage,
     isSwitchingOff: optional(flag),
+    keyRotations: optional(since({ release: '0.7.0', what: 'rotations of the keys of WireGuard' }, uint32)),
   },
 );
 

@@ -1,69 +1,30 @@
-import type { Random } from '../base/random.ts';
-
-/*
- * Encryption of overlay networks. Nodes send with the middle one of three keys and accept all. A rotation removes the
- * oldest key and adds a new one, so each key is known to every node before the first packet is sent with it, and still
- * accepted after the last one. Docker Swarm rotates in the same way.
- */
-
-/**
- * How packets are encrypted: by the kernel (`esp`: ESP with AES-GCM) or by a process on each node (`userspace`). The two
- * packet formats are incompatible, so all nodes of a network use the same mode.
- */
-export type EncryptionMode = 'esp' | 'userspace';
-
-/** What a node needs for each mode, for error messages. */
-export const ENCRYPTION_NEEDS: Readonly<Record<EncryptionMode, string>> = {
-  esp: 'ESP with AES-GCM in the kernel, an address without NAT,',
-  userspace: 'the device /dev/net/tun',
-};
-
-export interface NetworkKey {
-  /** From 0 to 255. */
-  readonly id: number;
-  /** 32 bytes in base64. */
-  readonly secret: string;
-}
-
-export interface NetworkEncryption {
-  readonly mode: EncryptionMode;
-  /** The previous, the current and the next key. */
-  readonly keys: readonly NetworkKey[];
-  readonly rotatedAtMs: number;
-}
-
-const KEYS = 3;
-const KEY_BYTES = 32;
-const KEY_IDS = 256;
+/* Encrypted overlay networks. Their packets leave a node only through WireGuard (wireguard.ts). */
 
 /** The option of `docker network create` that asks for encryption. Its value has no effect, as in Docker. */
 export const ENCRYPTED_OPTION = 'encrypted';
 
-/** Returns new keys for a network. */
-export function newEncryption(
-  mode: EncryptionMode,
-  atMs: number,
-  random: Pick<Random, 'bytes'>,
-): NetworkEncryption {
-  const keys = Array.from({ length: KEYS }, (_, id) => ({ id, secret: newSecret(random) }));
-  return { mode, keys, rotatedAtMs: atMs };
+/** Returns the VXLAN port of encrypted networks. It appears only inside the tunnel, and lets rules drop their packets elsewhere. */
+export function encryptedPort(dataPathPort: number): number {
+  return dataPathPort + 2;
 }
 
-/** Returns the keys after a rotation: the next key becomes the current one. */
-export function withRotatedKeys(
-  { mode, keys }: NetworkEncryption,
-  atMs: number,
-  random: Pick<Random, 'bytes'>,
-): NetworkEncryption {
-  const id = ((keys.at(-1)?.id ?? 0) + 1) % KEY_IDS;
-  return { mode, keys: [...keys.slice(1), { id, secret: newSecret(random) }], rotatedAtMs: atMs };
+/** The ways in which 0.6.0 encrypts a network without WireGuard. */
+export type EncryptionMode = 'esp' | 'userspace';
+
+export interface NetworkKey {
+  readonly id: number;
+  readonly secret: string;
 }
 
-/** Returns the key with which nodes send. */
-export function sendingKeyOf({ keys }: Pick<NetworkEncryption, 'keys'>): NetworkKey | undefined {
-  return keys[1];
+/** Marks a network as encrypted. This release reads none of the fields: stored networks have them, and 0.6.0 requires them. */
+export interface NetworkEncryption {
+  readonly mode: EncryptionMode;
+  readonly keys: readonly NetworkKey[];
+  readonly rotatedAtMs: number;
 }
 
-function newSecret(random: Pick<Random, 'bytes'>): string {
-  return Buffer.from(random.bytes(KEY_BYTES)).toString('base64');
-}
+/** The mark of a new network. Without keys, 0.6.0 sends the network's packets through WireGuard or not at all. */
+export const ENCRYPTED: NetworkEncryption = { mode: 'userspace', keys: [], rotatedAtMs: 0 };
+
+/** What a node in the tunnel reports. A leader of 0.6.0 gives it no task of an encrypted network otherwise. */
+export const ENCRYPTION_MODES: readonly EncryptionMode[] = ['esp', 'userspace'];

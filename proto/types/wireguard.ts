@@ -14,6 +14,8 @@ export interface WireguardSettings {
   /** UDP, the same on all nodes. */
   readonly port: number;
   readonly stage: WireguardStage;
+  /** Counts the requested rotations. A node makes a new key when it changes. */
+  readonly keyRotations?: number;
 }
 
 export interface ClusterWireguard extends WireguardSettings {
@@ -22,7 +24,7 @@ export interface ClusterWireguard extends WireguardSettings {
 
 /** What a node reports of its tunnel. */
 export interface NodeWireguard {
-  /** In base64. A node makes a new key after each boot. */
+  /** In base64. A node makes a new key after each boot and each rotation. */
   readonly publicKey: string;
   /** The stage that it has applied. */
   readonly stage: WireguardStage;
@@ -37,6 +39,11 @@ export interface NodeWireguard {
 /** Whether nodes send their packets through the tunnel. */
 export function carriesTraffic(settings: Pick<WireguardSettings, 'stage'> | undefined): boolean {
   return settings !== undefined && settings.stage !== 'accept';
+}
+
+/** Whether nothing passes beside the tunnel any more. Containers on encrypted networks start only then. */
+export function requiresTunnel(settings: Pick<WireguardSettings, 'stage'> | undefined): boolean {
+  return settings?.stage === 'require';
 }
 
 /** Whether a text is a key of 32 bytes in base64. It becomes an argument of `wg`. */

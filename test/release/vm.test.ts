@@ -8,12 +8,9 @@ import { listFiles, REPO } from '../run/files.ts';
 /** The guest has its own /tmp and /var/lib, which would hide a checkout there. */
 const FROM_MNT = 'mount --bind "$0" /mnt && exec /mnt/test/vm/run "$@"';
 
-const COMMAND = [
-  `ava --serial --concurrency=1 ${listFiles('test/vm/*.test.ts').join(' ')}; first=$?`,
-  'SHOAL_TEST_ENCRYPTION=esp ava test/integration/agent/net/encrypted.test.ts && exit $first',
-].join('; ');
+const COMMAND = `ava --serial --concurrency=1 ${listFiles('test/vm/*.test.ts').join(' ')}`;
 
-test('guest: a daemon works with cgroup v2 alone, with VLANs, and with ESP in the kernel', async (t) => {
+test('guest: a daemon works with cgroup v2 alone, and with VLANs', async (t) => {
   t.timeout(55 * 60_000);
   const guest = spawn('unshare', ['--mount', 'sh', '-c', FROM_MNT, REPO, '--', COMMAND], {
     env: { VM_MINUTES: '50', ...process.env },

@@ -113,7 +113,7 @@ export const PARTS: readonly Part[] = [
   },
   { name: 'team', files: ['release/team/{previews,remedies}'] },
   { name: 'nodes', files: ['release/nodes/*'] },
-  { name: 'upgrade', files: ['release/{upgrade,whole-path}'], prepare: [fetchReleases] },
+  { name: 'upgrade', files: ['release/{upgrade,upgrade-encrypted,whole-path}'], prepare: [fetchReleases] },
   {
     name: 'servers',
     files: ['release/{three-servers,shutdown}'],

@@ -3,8 +3,6 @@
 export const ALLOWED_SKIPS: Readonly<Record<string, string>> = {
   'soak: no request to published ports fails while services, nodes and daemons change':
     'It sends a million requests; npm run soak runs it.',
-  'keys deleted by another program: nothing is sent in clear, and others take their place':
-    'It needs a kernel with ESP; the part vm runs it.',
 };
 
 export function unlistedSkips(titles: readonly string[]): string[] {

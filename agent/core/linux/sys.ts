@@ -26,7 +26,6 @@ const native = {
   send: libcFunction('int64_t send(int, const void*, size_t, int)'),
   recv: libcFunction('int64_t recv(int, _Out_ void*, size_t, int)'),
   ioctl: libcFunction('int ioctl(int, unsigned long, _Inout_ void*)'),
-  ioctlNumber: libcFunction('int ioctl(int, unsigned long, unsigned long)'),
   listen: libcFunction('int listen(int, int)'),
   accept4: libcFunction('int accept4(int, void*, void*, int)'),
   recvmsg: libcFunction('int64_t recvmsg(int, _Inout_ void*, int)'),
@@ -413,11 +412,6 @@ export function hasMountAttributes(): boolean {
 /** Calls ioctl(2) with a buffer that the kernel may read and write. */
 export function ioctl(fd: number, request: number, argument: Uint8Array): void {
   checked('ioctl', native.ioctl(fd, request, argument), `descriptor ${fd} request ${request}`);
-}
-
-/** Calls ioctl(2) for a request that takes a number. */
-export function ioctlNumber(fd: number, request: number, value: number): void {
-  checked('ioctl', native.ioctlNumber(fd, request, value), `descriptor ${fd} request ${request}`);
 }
 
 /** Number of the call bpf(2), for which the C library has no function. */

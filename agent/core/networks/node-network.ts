@@ -210,8 +210,6 @@ export interface NodeNetwork extends AsyncDisposable {
   endpointConnections(serviceId: string): Promise<readonly EndpointConnections[]>;
   /** Whether a process of the container listens on each TCP port and is bound to each UDP port, at an address that clients can reach. */
   listens(pid: number, ports: readonly PortConfig[]): boolean;
-  /** The id from which other nodes derive the keys for this node's ESP packets. It may change. */
-  readonly espSession?: string;
   /** Whether `createLocal` has made this network since the machine started. */
   hasLocal?(networkId: string): boolean;
   /** Returns the MTU of a local network; undefined if it has Ethernet's, or no device yet. */

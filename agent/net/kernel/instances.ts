@@ -4,7 +4,6 @@ import type { Log } from '#proto/base/log.ts';
 import { linuxFirewallPrograms } from '../../core/linux/net/firewall-programs.ts';
 import type { NamespaceFailure } from '../apply.ts';
 import { DataPlane } from '../data-plane.ts';
-import { removeEsp } from '../encryption/kernel-encryption.ts';
 import { devicesToTrust } from '../firewalld.ts';
 import { adaptFirewalls } from '../firewalls.ts';
 import type { NetMachine } from '../net-machine.ts';
@@ -27,7 +26,7 @@ export interface InstanceModules {
 /** A path that cannot exist, used as a namespace directory without namespaces. */
 const NO_NAMESPACES = '/proc/self/no-namespaces';
 
-/** Removes an instance's devices, rules, tables and keys, and the namespaces in `netnsDir`. Returns the first problem. */
+/** Removes an instance's devices, rules and tables, and the namespaces in `netnsDir`. Returns the first problem. */
 export async function removeInstance(
   names: InstanceNames,
   {
@@ -45,7 +44,6 @@ export async function removeInstance(
   // A kernel may lack these families: ignore the errors.
   for (const family of ['ip6', 'bridge'] as const)
     await machine.commands.loadNft(undefined, deleteTable(names.table, family));
-  await removeEsp(names.insideGroup, modules);
   const { problems } = await adaptFirewalls(
     { names, presence: 'leave', devices: devicesToTrust(names, bridges) },
     linuxFirewallPrograms(modules),

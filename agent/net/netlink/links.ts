@@ -83,7 +83,6 @@ const VLAN_ID = 1;
 function driverData(numbers: NamespaceNumbers, driver: LinkDriver): Buffer[] {
   switch (driver.kind) {
     case 'bridge':
-    case 'tun':
       return [];
     case 'veth':
       return [attribute(VETH_INFO_PEER, Buffer.concat([linkBody(), ...endAttributes(numbers, driver.peer)]))];

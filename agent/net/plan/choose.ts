@@ -11,6 +11,7 @@ import {
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { onlyNodePorts, type Reach } from '#proto/types/reach.ts';
+import { carriesTraffic } from '#proto/types/wireguard.ts';
 import type { AttachmentRequest, SandboxRequest } from '../../core/networks/node-network.ts';
 import { chooseAddresses, disablesIpv6 } from './attachment/addresses.ts';
 import { chooseDevice } from './attachment/devices.ts';
@@ -144,7 +145,12 @@ function chooseOverlay(wanted: AttachmentRequest, cluster: NetworkState | undefi
   if (overlay === undefined || overlay.driver !== 'overlay')
     throw new ShoalError('NOT_FOUND', `network ${wanted.networkId} not found`);
   if (ENCRYPTED_OPTION in (overlay.options ?? {}) && overlay.encryption === undefined)
-    throw new ShoalError('UNAVAILABLE', `network ${overlay.name}: the managers sent no keys to encrypt it`);
+    throw new ShoalError('UNAVAILABLE', `network ${overlay.name}: the managers did not mark it as encrypted`);
+  if (overlay.encryption && !carriesTraffic(cluster?.self.wireguard))
+    throw new ShoalError(
+      'UNAVAILABLE',
+      `network ${overlay.name} is encrypted, and WireGuard is not on yet: see "shoal cluster tunnels"`,
+    );
   if (wanted.address === undefined)
     throw invalid(`network ${overlay.name}: managers choose its addresses, and none was given`);
   if ((cluster?.self.meshIndex ?? 0) <= 0)

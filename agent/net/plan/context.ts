@@ -1,8 +1,7 @@
 import { parseAddress, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
-import type { EncryptionMode } from '#proto/types/encryption.ts';
 import { meshNodeAddress, tunnelAddress, vtepMac } from '#proto/types/mesh.ts';
-import { carriesTraffic, type WireguardSettings } from '#proto/types/wireguard.ts';
+import type { WireguardSettings } from '#proto/types/wireguard.ts';
 import type { InstanceNames } from './names.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
 import type { FeatureName } from './state/kernel-features.ts';
@@ -10,8 +9,6 @@ import { type ChosenPeers, choosePeers, hasPath } from './state/peers.ts';
 
 /** Size of the VXLAN header with the outer UDP, IP and Ethernet headers. */
 const VXLAN_BYTES = 50;
-/** Overhead per encrypted packet: of ESP with VXLAN and padding, or of a datagram of the tunnel process. */
-const ENCRYPTED_BYTES: Readonly<Record<EncryptionMode, number>> = { esp: 84, userspace: 68 };
 /** WireGuard's headers take 60 bytes over IPv4; its own default leaves 80. */
 export const WIREGUARD_BYTES = 80;
 /** The default port of Docker Swarm. */
@@ -24,14 +21,6 @@ const MTU_OPTION = 'com.docker.network.driver.mtu';
 export interface IsolatedDevices {
   readonly ipv4: boolean;
   readonly ipv6: boolean;
-}
-
-/**
- * Returns the UDP port of encrypted networks for each mode. The ESP port never appears on the wire: it only tells the kernel
- * which packets to encrypt.
- */
-export function encryptedPorts(dataPathPort: number): Readonly<Record<EncryptionMode, number>> {
-  return { userspace: dataPathPort + 1, esp: dataPathPort + 2 };
 }
 
 /** The properties of the node that do not depend on its containers. */
@@ -98,8 +87,8 @@ export interface RouterContext {
   /** Absent without IPv6. */
   readonly subnet6?: string;
   readonly mtu: number;
-  /** `wireguard` takes the place of a network's own mode while the tunnel carries the traffic. */
-  readonly encryption?: EncryptionMode | 'wireguard';
+  /** Its packets leave the node through WireGuard or not at all. */
+  readonly isEncrypted?: true;
 }
 
 /**
@@ -222,12 +211,9 @@ function routerContext(
 ): RouterContext {
   const { id, vni, subnet, gateway, subnet6, encryption } = info;
   const requested = Number(info.options?.[MTU_OPTION]);
-  const mode = encryption?.mode;
-  const overhead = mode === undefined ? VXLAN_BYTES : ENCRYPTED_BYTES[mode];
-  const mtu = lanMtu - (wireguard ? VXLAN_BYTES + WIREGUARD_BYTES : overhead);
+  const mtu = lanMtu - VXLAN_BYTES - (wireguard || encryption ? WIREGUARD_BYTES : 0);
   const common = { id, vni, subnet, gateway, ...(subnet6 === undefined ? {} : { subnet6 }) };
-  if (mode === undefined && wireguard === undefined) return { ...common, mtu: requested || mtu };
-  const inUse = mode && carriesTraffic(wireguard) ? 'wireguard' : mode;
+  if (encryption === undefined && wireguard === undefined) return { ...common, mtu: requested || mtu };
   // Cap the requested MTU: a larger packet would be fragmented, which costs more than sending smaller packets.
-  return { ...common, mtu: Math.min(requested || mtu, mtu), ...(inUse && { encryption: inUse }) };
+  return { ...common, mtu: Math.min(requested || mtu, mtu), ...(encryption && { isEncrypted: true }) };
 }

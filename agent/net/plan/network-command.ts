@@ -45,8 +45,6 @@ export type LinkDriver =
   | { readonly kind: 'bridge' }
   | { readonly kind: 'veth'; readonly peer: LinkEnd }
   | { readonly kind: 'vxlan'; readonly id: number; readonly port: number; readonly local: string }
-  /** A TAP device. Unlike the other kinds, it is created by ioctl instead of netlink. */
-  | { readonly kind: 'tun' }
   | { readonly kind: 'macvlan'; readonly parent: string; readonly mode: string }
   | { readonly kind: 'vlan'; readonly parent: string; readonly id: number };
 
@@ -193,7 +191,6 @@ function endText({ mac, mtu, group, netns }: LinkEnd): string {
 function driverText(driver: LinkDriver): string {
   switch (driver.kind) {
     case 'bridge':
-    case 'tun':
       return driver.kind;
     case 'veth':
       return words('veth peer name', driver.peer.name, endText(driver.peer));

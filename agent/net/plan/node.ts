@@ -1,7 +1,7 @@
 import { isIpv4 } from '#proto/base/ip.ts';
 import type { NetworkPeer } from '#proto/types/assignments.ts';
 import { meshNodeAddress, meshSubnet, vtepMac } from '#proto/types/mesh.ts';
-import { encryptedPorts, type MeshContext, type PlanContext } from './context.ts';
+import type { MeshContext, PlanContext } from './context.ts';
 import { type Fragment, type FragmentPart, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
 import {
   addLink,
@@ -25,7 +25,13 @@ import { repeatedChain } from './repeated-chain.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
-import { acceptTunnel, vxlanTargetOf, wireguardChains } from './wireguard/device.ts';
+import {
+  acceptTunnel,
+  encryptedChains,
+  encryptedTargetOf,
+  vxlanTargetOf,
+  wireguardChains,
+} from './wireguard/device.ts';
 
 /** The bits of a mark that identify the instance; the other bits are a node's mesh index. */
 const MARK_MASK = 0xfffff000;
@@ -45,7 +51,7 @@ export function nodeTables(
   const base =
     nodeTable(context) +
     reachChains(context, 'ip') +
-    clearTextChains(context) +
+    encryptedChains(context) +
     wireguardChains(context) +
     allowedPortsChain(context) +
     ingressMarkChain(context) +
@@ -129,11 +135,9 @@ export function peerFragment(context: PlanContext, peer: NetworkPeer): Fragment 
   if (mesh === undefined || context.peers[peer.nodeId] === undefined) return new Map();
   const mac = vtepMac(peer.dataPathAddr);
   const parts = Object.values(context.routers).map((router) => {
+    const target = router.isEncrypted ? encryptedTargetOf(mesh, peer) : vxlanTargetOf(mesh, peer);
     const items = [
-      // The tunnel process knows the node by the MAC address.
-      ...(router.encryption === 'userspace'
-        ? []
-        : [forwarding(ROUTER_DEVICE, mac, vxlanTargetOf(mesh, peer))]),
+      ...(target === undefined ? [] : [forwarding(ROUTER_DEVICE, mac, target)]),
       neighbour(ROUTER_DEVICE, nextHop(peer.meshIndex), mac),
       ...(router.subnet6 === undefined ? [] : [neighbour(ROUTER_DEVICE, nextHop6(peer.meshIndex), mac)]),
     ];
@@ -356,27 +360,6 @@ function directAccess(family: Family): string {
  */
 function ownSourceOnly(inside: number): string {
   return `iifgroup ${inside} meta iifkind "veth" fib saddr . iif oif missing drop`;
-}
-
-/**
- * Returns the chains that drop unencrypted packets of networks that use ESP. The kernel's IPsec policies do the same, but
- * only for known nodes.
- */
-function clearTextChains(context: PlanContext): string {
-  const { mesh, routers, names } = context;
-  const isUsed = Object.values(routers).some(
-    ({ encryption }) => encryption === 'esp' || encryption === 'wireguard',
-  );
-  if (mesh === undefined || !isUsed || mesh.wireguard?.stage === 'require') return '';
-  const besideTunnel = mesh.wireguard ? `oifname != "${names.wireguardDevice}" ` : '';
-  const port = encryptedPorts(mesh.port).esp;
-  return `
-  chain esp_in { type filter hook input priority filter; policy accept;
-    ${acceptTunnel(context)}udp dport ${port} meta ipsec missing drop
-  }
-  chain esp_out { type filter hook postrouting priority filter; policy accept;
-    ${besideTunnel}udp dport ${port} rt ipsec missing drop
-  }`;
 }
 
 const PUBLISHED6 = `fib daddr type local ip6 daddr . meta l4proto . th dport vmap @ports_ip

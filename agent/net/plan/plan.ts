@@ -66,7 +66,7 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
   if (
     cluster &&
     context.mesh?.wireguard &&
-    Object.values(context.routers).some(({ encryption }) => encryption)
+    Object.values(context.routers).some(({ isEncrypted }) => isEncrypted)
   )
     cache.add('members', [context, cluster.endpoints, cluster.peers], () =>
       membersFragment(context, cluster),

@@ -1,10 +1,10 @@
-import { encryptedPorts, type MeshContext, type PlanContext, type RouterContext } from './context.ts';
+import { encryptedPort } from '#proto/types/encryption.ts';
+import type { PlanContext, RouterContext } from './context.ts';
 import { type Fragment, fragmentPart } from './fragment.ts';
 import { ipv6For } from './ipv6.ts';
 import { addLink, address, address6, deviceSetting, LOOPBACK, link } from './items.ts';
 import { resetChains } from './lost/resets.ts';
 import { routerNamespace } from './names.ts';
-import type { LinkDriver } from './network-command.ts';
 import { ROUTER_DEVICE } from './node.ts';
 import { HALF_CLOSED_SETTING } from './published/timeouts.ts';
 import { zoneChains } from './reach/rules.ts';
@@ -20,14 +20,15 @@ export function routerFragment(context: PlanContext, router: RouterContext): Fra
   const { mesh } = context;
   if (mesh === undefined) return new Map();
   const id = routerNamespace(router.id);
-  const { driver, fixed } = deviceOf(router, mesh);
+  const port = router.isEncrypted ? encryptedPort(mesh.port) : mesh.port;
+  const fixed = `vxlan ${router.vni} ${mesh.source} ${port}`;
   // Created in the node's namespace and then moved, so that its UDP socket belongs to the node's namespace.
   const create = addLink({
     name: ROUTER_DEVICE,
     netns: `${context.netnsDir}/${id}`,
     mac: mesh.mac,
     mtu: router.mtu,
-    driver,
+    driver: { kind: 'vxlan', id: router.vni, port, local: mesh.source },
   });
   const items = [
     LOOPBACK,
@@ -50,17 +51,6 @@ export function routerFragment(context: PlanContext, router: RouterContext): Fra
     settings: { ...ROUTER_SETTINGS, ...ROUTER_SETTINGS6 },
   };
   return new Map([[id, fragmentPart(part)]]);
-}
-
-/** Returns the device to other nodes: VXLAN, or a TAP device from which the tunnel process reads and encrypts packets. */
-function deviceOf(
-  { vni, encryption }: RouterContext,
-  { source: local, port }: MeshContext,
-): { readonly driver: LinkDriver; readonly fixed: string } {
-  if (encryption === 'userspace') return { driver: { kind: 'tun' }, fixed: 'tun' };
-  const ownPort = encryption === undefined ? port : encryptedPorts(port).esp;
-  const driver = { kind: 'vxlan', id: vni, port: ownPort, local } as const;
-  return { driver, fixed: `vxlan ${vni} ${local} ${ownPort}` };
 }
 
 /**

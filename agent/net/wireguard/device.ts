@@ -1,10 +1,11 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf, refused } from '#proto/base/errors.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import type { Log } from '#proto/base/log.ts';
+import type { WireguardSettings } from '#proto/types/wireguard.ts';
 import { maybeReadText } from '../../core/linux/files/maybe-read.ts';
 import { runProgram } from '../../core/linux/net/net-program.ts';
 import { removeDetachedGroup, spawnDetached } from '../../core/linux/processes/detached.ts';
@@ -77,8 +78,8 @@ export class WireguardDevice {
   }
 
   /** Sets key and port unless `found` has them. Returns the state afterwards. */
-  async listen(port: number, found: DeviceState): Promise<DeviceState> {
-    const key = keyIn(join(this.#opts.directory, 'wireguard.key'));
+  async listen({ port, keyRotations = 0 }: WireguardSettings, found: DeviceState): Promise<DeviceState> {
+    const key = keyIn(this.#opts.directory, keyRotations);
     const publicKey = publicKeyOf(key);
     if (found.publicKey !== publicKey)
       await this.#wg(['set', this.#opts.name, 'private-key', '/dev/stdin'], key.toString('base64'));
@@ -152,15 +153,17 @@ export class WireguardDevice {
   }
 }
 
-/** Returns the private key in a file, which it creates if necessary. */
-function keyIn(file: string): Buffer {
+/** Returns the stored private key. Makes a new one if there is none, or the cluster has had another rotation since. */
+function keyIn(directory: string, rotations: number): Buffer {
+  const [file, counter] = [join(directory, 'wireguard.key'), join(directory, 'wireguard.rotations')];
   const stored = Buffer.from(maybeReadText(file) ?? '', 'base64');
-  if (stored.length === 32) return stored;
+  if (stored.length === 32 && Number(maybeReadText(counter) ?? 0) === rotations) return stored;
   const key = generateKeyPairSync('x25519')
     .privateKey.export({ type: 'pkcs8', format: 'der' })
     .subarray(PKCS8_PREFIX.length);
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   writeFileSync(file, `${key.toString('base64')}\n`, { mode: 0o600 });
+  writeFileSync(counter, `${rotations}\n`, { mode: 0o600 });
   return key;
 }
 

@@ -129,7 +129,7 @@ export class WireguardTunnel implements Disposable {
     if (wanted === undefined) return;
     const { clock } = this.#modules;
     const found = await this.#device.read();
-    const device = await this.#device.listen(wanted.port, found);
+    const device = await this.#device.listen(wanted, found);
     this.#followContacts(wanted, device.publicKey !== found.publicKey || device.port !== found.port);
     const old = [...this.#contacts.values()].filter(
       ({ sinceMs }) => clock.monotonicMs() - sinceMs > HANDSHAKE_MS_MAX,
@@ -204,7 +204,7 @@ function brokenText(silent: readonly NetworkPeer[], { port, mtu }: Wanted): stri
   const addresses = silent.slice(0, NAMED_MAX).map(({ dataPathAddr }) => dataPathAddr);
   const more = silent.length > NAMED_MAX ? ` and ${silent.length - NAMED_MAX} more` : '';
   const remedy = silent.every(({ wireguardKey }) => wireguardKey === undefined)
-    ? 'there is no tunnel, which needs Shoal 0.5.0 and wireguard-tools'
+    ? 'there is no tunnel, which needs wireguard-tools'
     : `allow UDP port ${port} between the nodes, in the provider's firewall too`;
   return `no packet of ${mtu} bytes comes back through WireGuard from ${addresses.join(', ')}${more}: ${remedy}`;
 }

@@ -17,7 +17,6 @@ export function adviseRoutes(contexts: readonly ServiceContext[], stack: StackJs
   const [first] = labelled;
   if (first === undefined) return;
   const translated = translateTraefik(stack.Services.flatMap(specOf), {
-    networks: [],
     configs: (stack.Configs ?? []).map((Spec) => ({ Spec })),
     newNameOf: ({ name }) => shortName(first.project.stack, name),
     keepsPorts: true,

@@ -1,4 +1,3 @@
-import type { NetworkJson } from '#proto/api/docker.ts';
 import { authRouteOf } from '#proto/types/ingress/references.ts';
 import { FORWARD_AUTH } from '#proto/types/settings/http-types.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
@@ -14,7 +13,6 @@ import { Untranslatable } from './settings.ts';
  */
 
 export interface ChoiceOpts {
-  readonly networks: readonly NetworkJson[];
   /** Returns the name that a service has after the import. */
   readonly newNameOf: (spec: ServiceSpec) => string;
 }
@@ -40,7 +38,7 @@ interface Claim extends Required<Scope> {
 export function chooseRoutes(routers: readonly Router[], opts: ChoiceOpts): Choice {
   const refused = new Map<Router, string>();
   const serving = routers.filter((router) => !onlyRedirects(router));
-  const claims = serving.flatMap((router) => claimsOf(router, opts, refused));
+  const claims = serving.flatMap((router) => claimsOf(router, refused));
   for (;;) {
     const left = claims.filter(({ router }) => !refused.has(router));
     const routes = routesOf(left.filter((claim) => overrulingOf(claim, left) === undefined));
@@ -71,9 +69,9 @@ export function labelsOfRoutes(routes: readonly ChosenRoute[]): LabelMap {
   return Object.fromEntries(labels.flatMap((each) => Object.entries(each)));
 }
 
-function claimsOf(router: Router, { networks }: ChoiceOpts, refused: Map<Router, string>): Claim[] {
+function claimsOf(router: Router, refused: Map<Router, string>): Claim[] {
   try {
-    const drafts = draftsOf(router, networks);
+    const drafts = draftsOf(router);
     return router.rule.scopes.map(({ host = '', path }) => ({
       router,
       host,

@@ -1,5 +1,3 @@
-import type { NetworkJson } from '#proto/api/docker.ts';
-import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { invalidRoutesOf } from '#proto/types/ingress/labels.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import { isJob, type LabelMap, type ServiceSpec } from '#proto/types/specs.ts';
@@ -105,8 +103,8 @@ const ROUTER_OPTIONS =
   /^(rule|rulesyntax|priority|service|(entrypoints|middlewares)(\[\d+\])?|(tls|observability)(\..*)?)$/;
 
 /** Returns the translation of a router for each of its paths. Throws Untranslatable. */
-export function draftsOf(router: Router, networks: readonly NetworkJson[]): ReadonlyMap<string, Draft> {
-  const problem = routerProblem(router) ?? serviceProblem(router.spec, networks);
+export function draftsOf(router: Router): ReadonlyMap<string, Draft> {
+  const problem = routerProblem(router) ?? (isJob(router.spec.mode) ? 'a job cannot have routes' : undefined);
   if (problem !== undefined) throw new Untranslatable(problem);
   const scopesByPath = Map.groupBy(router.rule.scopes, ({ path }) => path);
   const drafts = [...scopesByPath].map(([path, scopes]) => {
@@ -141,16 +139,6 @@ function routerProblem(router: Router): string | undefined {
   if (tlsOptions !== undefined) return `its TLS options ${tlsOptions} may ask for certificates of clients`;
   const unknown = [...settings.keys()].find((key) => !ROUTER_OPTIONS.test(key));
   return unknown && `Shoal cannot translate its option ${unknown}`;
-}
-
-function serviceProblem({ mode, task }: ServiceSpec, networks: readonly NetworkJson[]): string | undefined {
-  if (isJob(mode)) return 'a job cannot have routes';
-  const encrypted = networks.find(
-    ({ Id, Options }) =>
-      ENCRYPTED_OPTION in (Options ?? {}) && task.networks?.some(({ target }) => target === Id),
-  );
-  if (encrypted === undefined) return undefined;
-  return `requests would travel unencrypted between nodes, unlike those in network ${encrypted.Name}; see the label ${ROUTE_SETTINGS.allowsUnencrypted.label}`;
 }
 
 const BALANCER_OPTIONS =

@@ -1,7 +1,6 @@
 import type { LimitKind } from '#agent/core/linux/cgroups/cgroup-limits.ts';
 import type { TableSupport } from '#agent/net/kernel/probe.ts';
 import { remedyFor } from '#agent/net/plan/state/kernel-features.ts';
-import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { Finding } from '../../cli/findings/finding.ts';
 import { checkNode, type NodeFacts } from '../../cli/findings/node-checks.ts';
 import { isOlder, type ProgramFault } from '../../node/program-versions.ts';
@@ -23,8 +22,6 @@ export interface MachineFacts {
   readonly missingFeatures: readonly string[];
   /** The result of a trial load of Shoal's nftables tables, which needs root. */
   readonly tables: TableSupport | undefined;
-  /** How this machine can encrypt overlay networks. */
-  readonly encryptionModes: readonly EncryptionMode[];
   /** The limits of containers that the kernel cannot set. */
   readonly missingLimits: readonly LimitKind[];
   readonly hasSeccomp: boolean;
@@ -70,7 +67,6 @@ export function diagnose(facts: MachineFacts): Finding[] {
     ...checkSeccomp(facts),
     ...checkMeshRange(facts.routes),
     ...checkBridgeSubnet(facts.routes),
-    checkEncryption(facts),
     ...checkConntrack(facts),
     ...checkDisk(facts),
     ...checkClock(facts),
@@ -146,16 +142,6 @@ function checkSeccomp({ hasSeccomp }: MachineFacts): Finding[] {
   if (hasSeccomp) return [];
   const what = 'the kernel has no seccomp: the system calls of containers are not filtered';
   return [{ level: 'warning', what, advice: 'use a kernel with CONFIG_SECCOMP_FILTER' }];
-}
-
-function checkEncryption({ encryptionModes: modes }: MachineFacts): Finding {
-  if (modes.length > 0)
-    return { level: 'ok', what: `overlay networks can be encrypted (${modes.join(', ')})` };
-  return {
-    level: 'warning',
-    what: 'this machine cannot take part in encrypted overlay networks',
-    advice: 'load the module for TAP devices: modprobe tun',
-  };
 }
 
 function checkConntrack({ conntrackMax, conntrackUsed = 0, fileHandlesMax }: MachineFacts): Finding[] {

@@ -16,7 +16,6 @@ import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts } from '#agent/core/linux/files/mounts.ts';
 import { readMachine } from '#agent/core/linux/machine.ts';
 import { readSetting } from '#agent/core/linux/settings.ts';
-import { encryptionModes } from '#agent/net/encryption/modes.ts';
 import { inScratchNamespace, probeTables } from '#agent/net/kernel/probe.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
@@ -58,7 +57,6 @@ export async function readMachineFacts(dataRoot: string): Promise<MachineFacts> 
       isRoot && findProgram('nft')
         ? await probeTables(inScratchNamespace({ clock: systemClock }))
         : undefined,
-    encryptionModes: await encryptionModes({ clock: systemClock }),
     missingLimits: machine.missingLimits ?? [],
     hasSeccomp: machine.seccomp,
     routes: readRoutes(),

@@ -6,9 +6,11 @@ import { foreignSubnets } from '#agent/core/linux/net/routes.ts';
 import { ownAddresses6 } from '#agent/net/net-machine.ts';
 import { NODE_PLATFORM } from '#proto/image/platform.ts';
 import { LOG_DRIVERS } from '#proto/logs/options.ts';
+import { ENCRYPTION_MODES } from '#proto/types/encryption.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { GenericResource } from '#proto/types/specs.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
+import { type NodeWireguard, requiresTunnel } from '#proto/types/wireguard.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { formatHostPort, type HostPort, ownAddresses } from './addresses.ts';
 
@@ -26,7 +28,7 @@ export function describeNode(
   opts: Pick<DaemonOpts, 'hostname' | 'labels' | 'genericResources'>,
   engine: Pick<CoreModules, 'cgroups' | 'opts'>,
   reached: { readonly peer: HostPort; readonly dataPathAddr: string },
-  encryption: Pick<NodeDescription, 'encryptionModes' | 'espSession' | 'wireguard'>,
+  wireguard: NodeWireguard | undefined,
   volumePlugins: readonly string[] = [],
 ): NodeDescription {
   const labels = labelsOf(opts.labels);
@@ -48,7 +50,8 @@ export function describeNode(
     dataPathAddr: reached.dataPathAddr,
     addresses: [...ownAddresses(), ...ownAddresses6()],
     routedSubnets: foreignSubnets(),
-    ...encryption,
+    ...(wireguard && { wireguard }),
+    ...(requiresTunnel(wireguard) && { encryptionModes: ENCRYPTION_MODES }),
   };
 }
 

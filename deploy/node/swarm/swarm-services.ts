@@ -6,7 +6,6 @@ import { FetchLeases } from '#agent/core/image/cluster/fetch-leases.ts';
 import type { LocalNetworks } from '#agent/core/networks/networks.ts';
 import { taskLogs } from '#agent/exec/container/task-logs.ts';
 import { accessLogService } from '#agent/ingress/requests/access-log-service.ts';
-import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
@@ -38,7 +37,7 @@ import { machineHost } from './manager-host.ts';
 import { ManagerSwitch } from './manager-switch.ts';
 import type { PeersSwitch } from './peers-switch.ts';
 import { describeBoot } from './reboot.ts';
-import { isBehindNat, type SwarmFolder, type SwarmSettings } from './swarm-settings.ts';
+import type { SwarmFolder, SwarmSettings } from './swarm-settings.ts';
 
 /** The modules of a node that run while it is in a swarm. */
 export interface SwarmServices extends AsyncDisposable {
@@ -114,7 +113,7 @@ export async function startSwarmServices(
   // A failed `swarm init` or `join` reports the manager's error; after a restart the node works without its manager.
   if (beginning === undefined && remoteAddrs.length === 0) await manager.resume();
   else await manager.enter(beginning);
-  const describe = await describer(opts, peers.port, modules);
+  const describe = describer(opts, peers.port, modules);
   const devices = [settings.advertiseDevice, settings.dataPathDevice].filter((name) => name !== undefined);
   const managers = knownManagers(manager.current, remoteAddrs);
   const exporter = stack.use(openExport(hostname, modules));
@@ -175,13 +174,11 @@ function offerToManagers(
 }
 
 /** Returns the function that describes this node for the managers. */
-async function describer(
+function describer(
   { daemon, settings }: SwarmServicesOpts,
   peerPort: number,
   modules: SwarmServicesModules,
-): Promise<AgentModules['describe']> {
-  // ESP does not work behind NAT: both ends must see the same addresses.
-  const modes = (await encryptionModes(modules)).filter((mode) => mode !== 'esp' || !isBehindNat(settings));
+): AgentModules['describe'] {
   const { network, engine } = modules.machine;
   const { plugins } = engine.modules.volumeDrivers;
   const listensEverywhere = ['', '0.0.0.0', '::'].includes(settings.listen.host);
@@ -189,7 +186,7 @@ async function describer(
     const host = (listensEverywhere && network.wireguard?.address()) || settings.advertiseHost;
     const reached = { peer: { host, port: peerPort }, dataPathAddr: settings.dataPathAddr };
     return {
-      ...describeNode(daemon, engine.modules, reached, encryptionOf(modes, network), plugins.names()),
+      ...describeNode(daemon, engine.modules, reached, network.wireguard?.report(), plugins.names()),
       ...describeBoot(),
     };
   };

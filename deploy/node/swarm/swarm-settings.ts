@@ -97,7 +97,7 @@ export function withAddresses(
 }
 
 /** Whether the data path address was never on an interface of this machine, and so belongs to a router with 1:1 NAT. */
-export function isBehindNat({ dataPathAddr, dataPathDevice }: SwarmSettings): boolean {
+function isBehindNat({ dataPathAddr, dataPathDevice }: SwarmSettings): boolean {
   return dataPathDevice === undefined && !dataPathAddr.startsWith('127.');
 }
 

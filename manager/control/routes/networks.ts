@@ -18,22 +18,7 @@ export function networkProblemOf(view: StoreView, spec: ServiceSpec, route: Http
     (route.port === httpPort || route.port === httpsPort)
   )
     return `label ${labelOf(route, 'port')}=${route.port}: the tasks are in the host's network, where ingress nodes listen on this port themselves: let the program listen on another one`;
-  const { stage, isSwitchingOff } = view.cluster?.wireguard ?? {};
-  return stage === 'require' && !isSwitchingOff ? undefined : whyNeedsTunnel(view, spec, route);
-}
-
-/** Returns why a route must not exist without WireGuard. */
-export function whyNeedsTunnel(view: StoreView, spec: ServiceSpec, route: HttpRoute): string | undefined {
-  const networks = networkIdsOf(spec.task).flatMap((id) => view.networks.get(id) ?? []);
-  const encrypted = networks.find(({ encryption }) => encryption !== undefined);
-  if (
-    encrypted === undefined ||
-    route.protocol === 'tls' ||
-    route.redirectTo !== undefined ||
-    route.allowsUnencrypted
-  )
-    return undefined;
-  return `label ${labelOf(route, 'hosts')}: network ${encrypted.spec.name} is encrypted, but the requests of routes travel unencrypted between nodes: accept that with the label ${labelOf(route, 'allowsUnencrypted')}=true, or let the tasks end TLS with ${labelOf(route, 'protocol')}=tls`;
+  return undefined;
 }
 
 function labelOf({ name }: HttpRoute, key: keyof typeof ROUTE_SETTINGS): string {

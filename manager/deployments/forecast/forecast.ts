@@ -16,6 +16,7 @@ import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { CONTROLLERS, RECONCILE_OPTS } from '../controllers.ts';
 import { deploymentController, planStack } from '../plan/controller.ts';
+import { tunnelReports } from './tunnels.ts';
 import { volumeReports } from './volumes.ts';
 
 /** Limit on the passes of one forecast. An update takes about 5 passes for each batch of tasks. */
@@ -42,7 +43,7 @@ export async function forecast(
   await cluster.start();
   const before = copy.view();
   await apply();
-  copy.write(largerBatches(before, copy.view()));
+  copy.write([...largerBatches(before, copy.view()), ...tunnelReports(copy.view())]);
   for (let passes = 0; passes < PASSES_MAX; passes++) {
     signal.throwIfAborted();
     if (!cluster.step()) return true;

@@ -38,6 +38,7 @@ import {
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
+import type { ClusterWireguard, WireguardSettings } from '#proto/types/wireguard.ts';
 import { composeNameOf } from '../../orchestrator/hostnames/names.ts';
 import { keepsHostnames, slotHostnameOf } from '../../orchestrator/hostnames/slots.ts';
 import { isUnhealthy } from '../../orchestrator/lifecycle.ts';
@@ -149,11 +150,13 @@ export function nodeSelfOf(node: Node, cluster: Cluster | undefined): NodeSelf {
     meshIndex: node.meshIndex ?? 0,
     dataPathPort: cluster?.dataPathPort ?? 0,
     ...(node.spec.labels === undefined ? {} : { labels: node.spec.labels }),
-    ...(cluster?.wireguard && {
-      wireguard: { port: cluster.wireguard.port, stage: cluster.wireguard.stage },
-    }),
+    ...(cluster?.wireguard && { wireguard: wireguardSettingsOf(cluster.wireguard) }),
     ...(node.reboot?.step === 'restarting' && { endsBoot: node.reboot.bootId }),
   };
+}
+
+function wireguardSettingsOf({ isSwitchingOff: _, ...settings }: ClusterWireguard): WireguardSettings {
+  return settings;
 }
 
 /** Returns the node as it is described to other nodes; undefined if it has not reported an address. */

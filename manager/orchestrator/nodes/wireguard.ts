@@ -1,6 +1,6 @@
 import { ConditionKind, conditionMessage } from '#proto/types/conditions.ts';
-import type { Cluster, Node } from '#proto/types/objects.ts';
-import { type ClusterWireguard, WIREGUARD_STAGES } from '#proto/types/wireguard.ts';
+import type { Cluster, Network, Node } from '#proto/types/objects.ts';
+import { type ClusterWireguard, WIREGUARD_PORT, WIREGUARD_STAGES } from '#proto/types/wireguard.ts';
 import type { Update } from '../../store/changes.ts';
 import { withoutStoredFields } from '../../store/unstored.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -8,14 +8,31 @@ import { nodeNameOf } from '../slots.ts';
 
 /* Takes a cluster to WireGuard and back, one stage at a time. */
 
-/** Returns the write of the next stage; undefined if the switch is complete, or a node is not ready for it. */
+/**
+ * Returns the write of the next stage; undefined if the switch is complete, or a node is not ready for it. An encrypted network
+ * begins the switch, and reverses the way back.
+ */
 export function nextWireguardStage(view: StoreView): Update | undefined {
   const { cluster } = view;
-  const current = cluster?.wireguard;
-  if (cluster === undefined || current === undefined || !isSwitching(current)) return undefined;
+  if (cluster === undefined) return undefined;
+  const current = cluster.wireguard;
+  if ((current === undefined || current.isSwitchingOff) && encryptedNetworks(view).length > 0)
+    return withWireguard(cluster, switchedOn(current));
+  if (current === undefined || !isSwitching(current)) return undefined;
   if ([...view.nodes.all()].some((node) => whyNotReady(view, node, current))) return undefined;
   const stage = WIREGUARD_STAGES[WIREGUARD_STAGES.indexOf(current.stage) + (current.isSwitchingOff ? -1 : 1)];
   return withWireguard(cluster, stage && { ...current, stage });
+}
+
+/** Also returns removed networks on which tasks are still stopping. */
+export function encryptedNetworks({ networks }: StoreView): Network[] {
+  return [...networks.all()].filter(({ encryption }) => encryption !== undefined);
+}
+
+/** Returns the settings with which the switch to WireGuard begins or goes on. */
+export function switchedOn(current: ClusterWireguard | undefined): ClusterWireguard {
+  const { isSwitchingOff: _, ...settings } = current ?? { port: WIREGUARD_PORT, stage: 'accept' };
+  return settings;
 }
 
 export function isSwitching({ stage, isSwitchingOff = false }: ClusterWireguard): boolean {

@@ -10,6 +10,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { meetsConstraints, parseConstraints } from '#scheduler/constraints.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { trustedRoots } from '../../ca/roots.ts';
+import { encryptedNetworks, switchedOn } from '../../orchestrator/nodes/wireguard.ts';
 import type { StoreView } from '../../store/view.ts';
 
 const PROBES_MAX = 64;
@@ -43,9 +44,11 @@ export async function surveyBackup(
   );
   const volumes = [...view.volumes.all()].filter(({ data }) => data && data.state !== 'new');
   const accessPort = view.accessPorts.get(ACCESS_PORT_ID)?.port;
+  // The restored cluster turns WireGuard on for encrypted networks, so its servers need the programs and the port.
+  const wireguard = encryptedNetworks(view).length > 0 ? switchedOn(cluster.wireguard) : cluster.wireguard;
   return {
     Epoch: cluster.epoch,
-    ...(cluster.wireguard && { TunnelPort: cluster.wireguard.port }),
+    ...(wireguard && { TunnelPort: wireguard.port }),
     ...(accessPort && { AccessPort: accessPort }),
     Nodes: await Promise.all(nodes.map(describe)),
     Volumes: volumes.map((volume) => volumeView(volume, backups)),

@@ -104,14 +104,20 @@ function siblingProblem({ name, hosts, path }: HttpRoute, others: readonly HttpR
 }
 
 function routeOf(name: string, settings: RouteSettings): HttpRoute {
-  const { invalidLabels: _reported, hosts = [], sticky, hsts, allowsUnencrypted, ...others } = settings;
+  const {
+    invalidLabels: _reported,
+    hosts = [],
+    sticky,
+    hsts,
+    allowsUnencrypted: _obsolete,
+    ...others
+  } = settings;
   const fields = {
     ...others,
     name,
     hosts,
     stickyCookie: sticky === true ? defaultCookie(others.path) : sticky || undefined,
     hsts: hsts || undefined,
-    allowsUnencrypted: allowsUnencrypted || undefined,
   } satisfies { [Key in keyof Required<HttpRoute>]: HttpRoute[Key] };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(present) as unknown as HttpRoute;

@@ -82,6 +82,4 @@ export interface HttpRoute {
   readonly error502Config?: string;
   readonly error503Config?: string;
   readonly error504Config?: string;
-  /** Requests may travel unencrypted between nodes, although the service is on an encrypted network. */
-  readonly allowsUnencrypted?: true;
 }

@@ -48,12 +48,11 @@ const COMPARISONS: readonly Comparison[] = [
     direct: { rate: 1.3 },
   }),
   byStream('tcp', 'one TCP connection between nodes, virtual address', 'vip', { rate: 0.97 }),
-  byStream('encrypted', 'the same on an encrypted network', 'encrypted', {}),
   byStream('wireguard', 'the same in a cluster with WireGuard', 'wireguard', {}),
 ];
 
-/** The processes that encrypt run in a control group of their own. */
-const NOT_COUNTED = ['encrypted-cpu-vs-vxlan', 'wireguard-cpu-vs-vxlan'];
+/** wireguard-go runs in a control group of its own. */
+const NOT_COUNTED = ['wireguard-cpu-vs-vxlan'];
 
 const SERVICES = 1_000;
 const FEW_SERVICES = 10;

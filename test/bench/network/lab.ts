@@ -1,8 +1,6 @@
 import { join } from 'node:path';
 import { createNamespace, removeNamespace } from '#agent/core/linux/net/netns.ts';
 import { runCommand } from '#deploy/local/lan.ts';
-import { systemRandom } from '#proto/base/random.ts';
-import { type EncryptionMode, newEncryption } from '#proto/types/encryption.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
 import { Cluster, lanAddress, NETWORK } from '../../support/net/cluster.ts';
@@ -26,15 +24,11 @@ export interface Containers {
  * Two nodes with Shoal's data plane, an outside client and `plain` further machines on one LAN. Node 1 has two client
  * containers, node 2 the task of the service.
  */
-export async function openContainers(
-  topology: Topology,
-  encryption?: EncryptionMode | 'wireguard',
-): Promise<Containers> {
+export async function openContainers(topology: Topology, hasWireguard = false): Promise<Containers> {
   const cluster = new Cluster([1, 2]);
   const nodes = topology.nodes.filter(({ number }) => cluster.nodes.has(number));
-  await Promise.all(nodes.map((node) => (encryption === 'wireguard' ? openApart(node) : node.open())));
-  if (encryption === 'wireguard') cluster.wireguard = { port: WIREGUARD_PORT, stage: 'require' };
-  else if (encryption !== undefined) await encrypt(cluster, nodes, encryption);
+  await Promise.all(nodes.map((node) => (hasWireguard ? openApart(node) : node.open())));
+  if (hasWireguard) cluster.wireguard = { port: WIREGUARD_PORT, stage: 'require' };
   await tellAll(topology, cluster);
   for (const node of nodes) cluster.wireguardKeys.set(node.number, await node.driver.call('wireguardKey'));
   const open = async (service: string, node: number, address: string) => {
@@ -62,12 +56,6 @@ export async function openContainers(
 async function openApart({ driver, opts, number }: TestNode): Promise<void> {
   await driver.call('open', { ...opts, instance: `bench${number}`, teardown: true }, lanAddress(number));
   await driver.call('recover', []);
-}
-
-async function encrypt(cluster: Cluster, nodes: readonly TestNode[], mode: EncryptionMode): Promise<void> {
-  const encryption = newEncryption(mode, 0, systemRandom);
-  cluster.networks.set(NETWORK.id, { ...NETWORK, options: { encrypted: '' }, encryption });
-  for (const node of nodes) cluster.espSessions.set(node.number, await node.driver.call('espSession'));
 }
 
 /** Lets a client open thousands of connections per second to one address. */

@@ -1,6 +1,4 @@
 import { existsSync } from 'node:fs';
-import { encryptionModes } from '#agent/net/encryption/modes.ts';
-import { systemClock } from '#proto/base/clock.ts';
 import { lanAddress } from '../../support/net/cluster.ts';
 import { Topology } from '../../support/net/topology.ts';
 import type { Programs } from '../peers/peer.ts';
@@ -22,7 +20,7 @@ const IPERF_PORT = 5_201;
 export type HttpWay = 'direct' | 'vip' | 'mesh' | 'local' | 'haproxy' | 'nginx';
 
 /** A way of a TCP stream between containers on two machines. */
-export type StreamWay = 'vip' | 'encrypted' | 'wireguard' | 'vxlan';
+export type StreamWay = 'vip' | 'wireguard' | 'vxlan';
 
 /** The machines and programs of the benchmark, which both sides of a comparison share. Created when a slice needs them. */
 export class NetworkLab implements AsyncDisposable {
@@ -30,7 +28,7 @@ export class NetworkLab implements AsyncDisposable {
   readonly #stack = new AsyncDisposableStack();
   #grouped: Promise<GroupedPrograms> | undefined;
   #cluster: Promise<ClusterModules> | undefined;
-  readonly #encrypted: Partial<Record<StreamWay, Promise<Containers>>> = {};
+  #wireguard: Promise<Containers> | undefined;
   #plain: Promise<PlainVxlan> | undefined;
 
   constructor(programs: Programs) {
@@ -69,8 +67,8 @@ export class NetworkLab implements AsyncDisposable {
       return [client, serverAddress];
     }
     if (way !== 'vip') {
-      this.#encrypted[way] ??= this.#openEncrypted(way);
-      return [(await this.#encrypted[way]).clients[1], VIP];
+      this.#wireguard ??= this.#openWireguard();
+      return [(await this.#wireguard).clients[1], VIP];
     }
     this.#cluster ??= this.#openCluster();
     return [(await this.#cluster).containers.clients[1], VIP];
@@ -100,13 +98,11 @@ export class NetworkLab implements AsyncDisposable {
     return { topology, containers };
   }
 
-  async #openEncrypted(way: 'encrypted' | 'wireguard'): Promise<Containers> {
-    const [mode] = way === 'wireguard' ? [way] : await encryptionModes({ clock: systemClock });
-    if (mode === undefined) throw new Error('this machine has neither ESP nor TAP devices for encryption');
-    const topology = this.#stack.use(new Topology(`bench-${way}`, 2));
+  async #openWireguard(): Promise<Containers> {
+    const topology = this.#stack.use(new Topology('bench-wireguard', 2));
     for (const { driver } of topology.nodes) this.#stack.defer(() => driver.call('dispose'));
-    const containers = await openContainers(topology, mode);
-    if (way === 'wireguard' && !existsSync('/sys/module/wireguard'))
+    const containers = await openContainers(topology, true);
+    if (!existsSync('/sys/module/wireguard'))
       console.error(
         "This kernel has no WireGuard: the figure is that of wireguard-go, and says nothing of the kernel's.",
       );

@@ -30,23 +30,23 @@ function inNode(
   return runCommand(['ip', 'netns', 'exec', cluster.namespace(node), ...command], input);
 }
 
-/** Starts the service `web` on `node`, with a published port, a route, and two networks, of which one is encrypted. */
-async function startWeb(cluster: E2eCluster, node: string, isOn = false): Promise<void> {
+const PLAIN = ['plain'];
+/** The network `secure` is encrypted, so it keeps WireGuard on. */
+const BOTH = ['plain', 'secure'];
+
+/** Starts the service `web` on `node`, with a published port, a route, and these networks. */
+async function startWeb(cluster: E2eCluster, node: string, networks = PLAIN): Promise<void> {
   const image = await buildWebImage(cluster, 'm1', MARKER);
   const create = ['network', 'create', '-d', 'overlay', '--attachable'];
-  await cluster.docker('m1', ...create, 'plain');
-  await cluster.docker('m1', ...create, '--opt', 'encrypted', 'secure');
+  for (const name of networks)
+    await cluster.docker('m1', ...create, ...(name === 'secure' ? ['--opt', 'encrypted'] : []), name);
   const serve = `head -c ${LARGE_BYTES} /dev/zero >large; exec sh /serve.sh`;
   const reached = [
     '-p',
     `${PORT}:80`,
     '--label',
     `shoal.http.host=${HOST}`,
-    ...(isOn ? [] : ['--label', 'shoal.http.allow-unencrypted=true']),
-    '--network',
-    'plain',
-    '--network',
-    'secure',
+    ...networks.flatMap((name) => ['--network', name]),
   ];
   await cluster.shoal('m1', [
     'service',
@@ -64,13 +64,18 @@ async function startWeb(cluster: E2eCluster, node: string, isOn = false): Promis
 }
 
 /** Starts a container on each network, named like it. */
-async function startClients(cluster: E2eCluster, node: string): Promise<void> {
-  for (const name of ['plain', 'secure'])
+async function startClients(cluster: E2eCluster, node: string, networks = PLAIN): Promise<void> {
+  for (const name of networks)
     await cluster.docker(node, 'run', '-d', '--name', name, '--network', name, `web:${MARKER}`);
 }
 
 /** Returns the commands that fetch a file of `web` on each path. None of the requests comes from outside the node. */
-function paths(cluster: E2eCluster, node: string, file = ''): Record<string, () => Promise<string>> {
+function paths(
+  cluster: E2eCluster,
+  node: string,
+  networks = PLAIN,
+  file = '',
+): Record<string, () => Promise<string>> {
   const { address } = cluster.node(node);
   const curl = ['curl', '-fsSk', '--noproxy', '*', '--max-time', '3'];
   const fromContainer = (name: string) => () =>
@@ -79,15 +84,14 @@ function paths(cluster: E2eCluster, node: string, file = ''): Record<string, () 
     port: () => inNode(cluster, node, [...curl, `http://${address}:${PORT}/${file}`]),
     route: () =>
       inNode(cluster, node, [...curl, '--resolve', `${HOST}:443:${address}`, `https://${HOST}/${file}`]),
-    plain: fromContainer('plain'),
-    secure: fromContainer('secure'),
+    ...Object.fromEntries(networks.map((name) => [name, fromContainer(name)])),
   };
 }
 
 /** Returns the paths on which the answer can be read between the nodes. */
-async function readablePaths(cluster: E2eCluster, node: string): Promise<string[]> {
+async function readablePaths(cluster: E2eCluster, node: string, networks = PLAIN): Promise<string[]> {
   const readable: string[] = [];
-  for (const [name, ask] of Object.entries(paths(cluster, node))) {
+  for (const [name, ask] of Object.entries(paths(cluster, node, networks))) {
     using wire = new Capture('/proc/self/ns/net');
     await waitFor(`web answers by ${name}`, async () => (await ask()).includes(MARKER));
     if (wire.take(`version ${MARKER}`).withText > 0) readable.push(name);
@@ -95,8 +99,13 @@ async function readablePaths(cluster: E2eCluster, node: string): Promise<string[
   return readable;
 }
 
-async function passesLargeAnswers(t: ExecutionContext, cluster: E2eCluster, node: string): Promise<void> {
-  for (const [name, ask] of Object.entries(paths(cluster, node, 'large')))
+async function passesLargeAnswers(
+  t: ExecutionContext,
+  cluster: E2eCluster,
+  node: string,
+  networks = PLAIN,
+): Promise<void> {
+  for (const [name, ask] of Object.entries(paths(cluster, node, networks, 'large')))
     t.is((await waitFor(`web answers by ${name}`, ask)).length, LARGE_BYTES);
 }
 
@@ -157,7 +166,6 @@ test.serial(
 
       await forge(cluster, 'plain', beside);
       await forge(cluster, 'plain', { to: beside.to, port: 4789 });
-      await forge(cluster, 'secure', { ...beside, port: 4791 });
       t.is(await strayDatagrams(cluster), 1);
 
       // Without a daemon, nothing brings the device back.
@@ -190,7 +198,7 @@ test.serial('WireGuard: after cluster init, nothing is readable between the node
   withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
     await dissolve(cluster);
     await joinAsPrinted(cluster, 'w1', await cluster.shoal('m1', initArgs(cluster)));
-    await startWeb(cluster, 'w1', true);
+    await startWeb(cluster, 'w1', BOTH);
     await startClients(cluster, 'm1');
     t.deepEqual(await readablePaths(cluster, 'm1'), []);
   }),
@@ -214,6 +222,17 @@ async function survivesRestarts(t: ExecutionContext, cluster: E2eCluster, node: 
   t.true(Number(sent) > 10 && Number(sent) - Number(answered) <= 1, `${answered} of ${sent}`);
 }
 
+/** Only w2 has a container beside `web` on the encrypted network. */
+async function admitsOnlyMembers(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  const addresses = await inNode(cluster, 'w1', ['sh', '-c', 'ip -o -4 addr | grep wg-']);
+  const to = /inet (\S+)\/32/.exec(addresses)?.[1] ?? '';
+  await forge(cluster, 'secure', { node: 'm1', to, port: 4791 });
+  await forge(cluster, 'secure', { to: cluster.node('w1').address, port: 4791 });
+  t.is(await strayDatagrams(cluster), 0);
+  await forge(cluster, 'secure', { node: 'w2', to, port: 4791 });
+  await waitFor('the packet of a member arrives', async () => (await strayDatagrams(cluster)) === 1);
+}
+
 /** As behind a home router: no connection comes in from other nodes, and those that go out get other ports. */
 function behindNat(cluster: E2eCluster, node: string): Promise<string> {
   const others = cluster.nodes.map(({ address }) => address).join(', ');
@@ -235,14 +254,11 @@ releaseTest(
         Nodes.map(({ Relayed }) => Relayed),
         [[], ['w2'], ['w1']],
       );
-      await startWeb(cluster, 'w1', true);
-      t.regex(
-        (await cluster.tryShoal('m1', ['cluster', 'encrypt', '--off'])).err,
-        /service web needs WireGuard/,
-      );
-      await startClients(cluster, 'w2');
-      t.deepEqual(await readablePaths(cluster, 'w2'), []);
-      await passesLargeAnswers(t, cluster, 'w2');
+      await startWeb(cluster, 'w1', BOTH);
+      await startClients(cluster, 'w2', BOTH);
+      t.deepEqual(await readablePaths(cluster, 'w2', BOTH), []);
+      await passesLargeAnswers(t, cluster, 'w2', BOTH);
+      await admitsOnlyMembers(t, cluster);
       t.regex(await cluster.shoal('m1', ['service', 'logs', 'web']), /serving version/);
 
       await survivesRestarts(t, cluster, 'w2');
@@ -279,7 +295,7 @@ releaseTest(
 
       const [device = ''] = (await inNode(cluster, 'm1', ['ip', '-o', 'link'])).match(/wg-\w+/) ?? [];
       await inNode(cluster, 'm1', ['ip', 'link', 'del', device]);
-      t.deepEqual(await readablePaths(cluster, 'w2'), []);
+      t.deepEqual(await readablePaths(cluster, 'w2', BOTH), []);
     });
   },
 );
@@ -316,15 +332,6 @@ releaseTest(
         await cluster.shoal('m1', ['cluster', 'encrypt', '--port', '51821']),
         /^WireGuard is on, on UDP port 51821/,
       );
-
-      // w2 has no container on the encrypted network, but may send into the other.
-      const to =
-        /inet (\S+)\/32/.exec(await inNode(cluster, 'w1', ['sh', '-c', 'ip -o -4 addr | grep wg-']))?.[1] ??
-        '';
-      await forge(cluster, 'secure', { node: 'w2', to, port: 4791 });
-      t.is(await strayDatagrams(cluster), 0);
-      await forge(cluster, 'secure', { node: 'm1', to, port: 4791 });
-      await waitFor('the packet of a member arrives', async () => (await strayDatagrams(cluster)) === 1);
 
       await cluster.shoal('m1', ['cluster', 'encrypt', '--off']);
       await traffic.stop();
@@ -374,8 +381,8 @@ releaseTest('WireGuard: cluster init and status name a missing package and a clo
 
     installOnWorker();
     await inNode(cluster, 'w2', [NFT, 'delete table ip provider']);
-    await startWeb(cluster, 'w1', true);
-    await startClients(cluster, 'w2');
-    t.deepEqual(await readablePaths(cluster, 'w2'), []);
+    await startWeb(cluster, 'w1', BOTH);
+    await startClients(cluster, 'w2', BOTH);
+    t.deepEqual(await readablePaths(cluster, 'w2', BOTH), []);
   }),
 );

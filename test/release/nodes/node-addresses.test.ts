@@ -117,9 +117,10 @@ test.serial('1:1 NAT: plain and encrypted overlay networks and published ports w
       'for try in 1 2 3 4 5 6; do timeout 5 wget -qO- http://web/ | tail -1 | grep . && break; done';
     t.is(await docker(first, `run --rm --network ${network} box sh -c`, fetch), '99999', network);
   }
+  // VXLAN takes 50 bytes, and WireGuard, which the encrypted network has turned on, 80.
   t.regex(
     await runCommand(['ip', '-n', netnsOf(first), 'link', 'show', 'type', 'vxlan']),
-    new RegExp(`mtu ${MTU - 50} `),
+    new RegExp(`mtu ${MTU - 130} `),
   );
 });
 

@@ -30,7 +30,10 @@ const nodeSelf = object<NodeSelf>(
   { nodeId: anyId<'node'>(), meshPool: text, meshIndex: uint32, dataPathPort: uint32 },
   {
     labels: textMap,
-    wireguard: object<WireguardSettings>({ port: uint32, stage: anyWireguardStage }, {}),
+    wireguard: object<WireguardSettings>(
+      { port: uint32, stage: anyWireguardStage },
+      { keyRotations: uint32 },
+    ),
     endsBoot: text,
     reach: fc.constantFrom({}, { metadataAddresses: ['192.0.2.1'], buildPorts: { shop: '80/tcp' } }),
     ingress: object<IngressSettings>(

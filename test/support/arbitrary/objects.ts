@@ -361,7 +361,10 @@ export const anyCluster = object<Cluster>(
     ),
     backup: anyManagersBackup,
     repositoryChecks: anyRepositoryChecks,
-    wireguard: object<ClusterWireguard>({ port: uint32, stage: anyWireguardStage }, { isSwitchingOff: flag }),
+    wireguard: object<ClusterWireguard>(
+      { port: uint32, stage: anyWireguardStage },
+      { isSwitchingOff: flag, keyRotations: uint32 },
+    ),
     rootRotation: object<RootRotation>({ next: rootCa, joinSecrets }, { issuing: flag, replaced: text }),
   },
 );

@@ -47,8 +47,6 @@ export class Cluster {
   readonly networks = new Map<NetworkId, NetworkInfo>([[NETWORK.id, NETWORK]]);
   readonly services = new Map<ServiceId, ServiceInfo>();
   readonly endpoints = new Map<EndpointId, EndpointInfo>();
-  /** The nodes' ids for keys of ESP. */
-  readonly espSessions = new Map<number, string>();
   wireguard: WireguardSettings | undefined;
   /** The nodes' public keys of WireGuard. */
   readonly wireguardKeys = new Map<number, string | undefined>();
@@ -77,7 +75,7 @@ export class Cluster {
         others.map((other) => [
           nodeId(other),
           {
-            ...peerOf(other, this.espSessions.get(other), this.wireguardKeys.get(other)),
+            ...peerOf(other, this.wireguardKeys.get(other)),
             up: !this.down.has(other),
           },
         ]),
@@ -130,7 +128,7 @@ export class Cluster {
   }
 }
 
-function peerOf(node: number, espSession?: string, wireguardKey?: string) {
+function peerOf(node: number, wireguardKey?: string) {
   return {
     nodeId: nodeId(node),
     meshIndex: node,
@@ -138,7 +136,6 @@ function peerOf(node: number, espSession?: string, wireguardKey?: string) {
     addresses: [lanAddress(node)],
     peerAddr: `${lanAddress(node)}:4243`,
     up: true,
-    ...(espSession === undefined ? {} : { espSession }),
     ...(wireguardKey && { wireguardKey }),
   };
 }

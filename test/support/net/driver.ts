@@ -57,7 +57,6 @@ const own = {
   commands: (): string[] => commands.splice(0),
   pid: (): number => process.pid,
   wireguardKey: (): string | undefined => network?.wireguard?.report()?.publicKey,
-  espSession: (): string | undefined => network?.espSession,
 };
 export type OwnVerbs = typeof own;
 

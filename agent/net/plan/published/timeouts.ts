@@ -1,5 +1,6 @@
+import { encryptedPort } from '#proto/types/encryption.ts';
 import { HAPROXY_ID } from '#proto/types/haproxy-user.ts';
-import { encryptedPorts, type PlanContext } from '../context.ts';
+import type { PlanContext } from '../context.ts';
 import type { FeatureName } from '../state/kernel-features.ts';
 import type { Family } from '../table.ts';
 
@@ -46,7 +47,7 @@ export function shortEntryChains(
 ): string {
   if (mesh === undefined || lacks.includes('timeouts')) return '';
   const closed = (match: string): string => `ct state new meta l4proto tcp ${match} ct timeout set "closed"`;
-  const vxlan = `udp dport { ${mesh.port}, ${encryptedPorts(mesh.port).esp} } ct timeout set "vxlan_packets"`;
+  const vxlan = `udp dport { ${mesh.port}, ${encryptedPort(mesh.port)} } ct timeout set "vxlan_packets"`;
   const sources = [
     ...openIngressPorts.map((port) => `tcp dport ${port}`),
     ...(family === 'ip' ? ['ip saddr @nodeips', `iifname "${names.wireguardDevice}"`] : []),

@@ -1,5 +1,6 @@
 import { formatAddress, isIpv6, parseAddress6 } from '#proto/base/ip.ts';
-import { encryptedPorts, type PlanContext } from '../context.ts';
+import { encryptedPort } from '#proto/types/encryption.ts';
+import type { PlanContext } from '../context.ts';
 import type { Family, TableFamily } from '../table.ts';
 import { METADATA_ADDRESSES } from './metadata.ts';
 
@@ -27,7 +28,7 @@ export function reachChains(context: PlanContext, family: Family): string {
   const [type, from, to] = [TYPES[family], `${family} saddr`, `${family} daddr`];
   const metadata = addressesOf(family, [...METADATA_ADDRESSES, ...metadataAddresses]);
   const ofMesh = family === 'ip' && mesh;
-  const dataPorts = ofMesh ? [mesh.port, ...Object.values(encryptedPorts(mesh.port))] : [];
+  const dataPorts = ofMesh ? [mesh.port, encryptedPort(mesh.port)] : [];
   return `
   set strangers { type ${type}; flags interval; }
   set closed { type ${type}; flags interval; }

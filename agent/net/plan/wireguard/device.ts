@@ -1,13 +1,8 @@
 import type { NetworkPeer, NetworkState } from '#proto/types/assignments.ts';
+import { encryptedPort } from '#proto/types/encryption.ts';
 import { tunnelAddress } from '#proto/types/mesh.ts';
 import { carriesTraffic } from '#proto/types/wireguard.ts';
-import {
-  encryptedPorts,
-  type MeshContext,
-  type PlanContext,
-  type RouterContext,
-  WIREGUARD_BYTES,
-} from '../context.ts';
+import { type MeshContext, type PlanContext, type RouterContext, WIREGUARD_BYTES } from '../context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from '../fragment.ts';
 import { address, deviceSetting, type Item, link, route, setLink } from '../items.ts';
 
@@ -41,6 +36,24 @@ export function vxlanTargetOf({ wireguard, pool }: MeshContext, peer: NetworkPee
   return carriesTraffic(wireguard) ? tunnelAddress(pool, peer.meshIndex) : peer.dataPathAddr;
 }
 
+/** Like `vxlanTargetOf`, for an encrypted network. Undefined without a tunnel, so that VXLAN drops the packets. */
+export function encryptedTargetOf({ wireguard, pool }: MeshContext, peer: NetworkPeer): string | undefined {
+  return wireguard && tunnelAddress(pool, peer.meshIndex);
+}
+
+/** Returns the chains that drop the packets of encrypted networks beside the tunnel, in every stage and without one. */
+export function encryptedChains({ names, mesh, routers }: PlanContext): string {
+  if (mesh === undefined || !Object.values(routers).some(({ isEncrypted }) => isEncrypted)) return '';
+  const [device, port] = [`"${names.wireguardDevice}"`, encryptedPort(mesh.port)];
+  return `
+  chain encrypted_in { type filter hook input priority mangle; policy accept;
+    udp dport ${port} iifname != ${device} drop
+  }
+  chain encrypted_out { type filter hook output priority filter; policy accept;
+    udp dport ${port} ip daddr ${mesh.pool} oifname != ${device} drop
+  }`;
+}
+
 /** Returns the source addresses of what a node sends through the tunnel. */
 export function sourcesOf(pool: string, peer: NetworkPeer): string[] {
   return [tunnelAddress(pool, peer.meshIndex), peer.dataPathAddr];
@@ -72,17 +85,16 @@ export function loweredMtu(
 export function wireguardChains({ names, mesh, routers }: PlanContext): string {
   if (mesh?.wireguard === undefined) return '';
   const device = `"${names.wireguardDevice}"`;
-  const { esp } = encryptedPorts(mesh.port);
-  const closed = Object.values(routers).filter(({ encryption }) => encryption !== undefined);
+  const closed = Object.values(routers).filter(({ isEncrypted }) => isEncrypted);
   // The id of the network is 12 bytes behind the start of the UDP header.
   const members = closed.map(
     (router) =>
-      `iifname ${device} udp dport ${esp} @th,96,24 ${router.vni} ip saddr != @${membersSet(router)} drop`,
+      `iifname ${device} udp dport ${encryptedPort(mesh.port)} @th,96,24 ${router.vni} ip saddr != @${membersSet(router)} drop`,
   );
   return `
   ${closed.map((router) => `set ${membersSet(router)} { type ipv4_addr; }`).join('\n  ')}
   chain wireguard_in { type filter hook input priority mangle; policy accept;
-    ${mesh.wireguard.stage === 'require' ? `iifname != ${device} udp dport { ${mesh.port}, ${esp} } drop` : ''}
+    ${mesh.wireguard.stage === 'require' ? `iifname != ${device} udp dport ${mesh.port} drop` : ''}
     ${members.join('\n    ')}
     udp dport ${mesh.wireguard.port} ct mark set ${names.markBase}
     iifname ${device} ip daddr != ${mesh.wireguard.address} drop
@@ -93,8 +105,17 @@ export function wireguardChains({ names, mesh, routers }: PlanContext): string {
     oifname ${device} iifname != ${device} drop
   }
   chain wireguard_out { type filter hook output priority filter; policy accept;
-    udp dport { ${mesh.port}, ${esp} } ip daddr ${mesh.pool} oifname != ${device} drop
+    udp dport ${mesh.port} ip daddr ${mesh.pool} oifname != ${device} drop
+    ${quotesVxlan(mesh)} oifname != { "lo", ${device} } drop
   }`;
+}
+
+/**
+ * Matches the ICMP errors about VXLAN packets. They quote up to 548 bytes of the decrypted packet, and go to its source, a data path
+ * address beside the tunnel. The offsets are those of the protocol and the destination port in the quoted headers.
+ */
+function quotesVxlan({ port }: MeshContext): string {
+  return `icmp type != { echo-request, echo-reply } @th,136,8 17 @th,240,16 { ${port}, ${encryptedPort(port)} }`;
 }
 
 /** Returns the rule with which the node's other chains let the tunnel's packets pass. */
@@ -105,7 +126,7 @@ export function acceptTunnel({ names, mesh }: PlanContext): string {
 /** Plans which nodes may send into each encrypted network: those that have containers on it. */
 export function membersFragment({ mesh, routers, peers }: PlanContext, cluster: NetworkState): Fragment {
   const elements = Object.values(routers).flatMap((router) => {
-    if (router.encryption === undefined || mesh === undefined) return [];
+    if (!router.isEncrypted || mesh === undefined) return [];
     const on = [...cluster.endpoints.values()].filter(({ networks }) =>
       networks.some(({ networkId }) => networkId === router.id),
     );

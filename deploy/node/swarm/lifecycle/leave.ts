@@ -80,6 +80,6 @@ async function clearStoppedNode({ opts, modules, state, stopping }: SwarmMembers
   // The addresses matter only to other nodes, so tasks can be removed without the settings.
   const { advertiseHost: host = '', peerPort: port = PEER_PORT, dataPathAddr = '' } = settingsOf(state) ?? {};
   const engine = modules.machine.engine.modules;
-  const describe = () => describeNode(opts, engine, { peer: { host, port }, dataPathAddr }, {});
+  const describe = () => describeNode(opts, engine, { peer: { host, port }, dataPathAddr }, undefined);
   await clearTasks(executorOf(opts, { ...modules, describe }), modules, stopping);
 }

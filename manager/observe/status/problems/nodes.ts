@@ -10,9 +10,11 @@ import {
 import type { Node } from '#proto/types/objects.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
-import { carriesTraffic } from '#proto/types/wireguard.ts';
+import { carriesTraffic, requiresTunnel } from '#proto/types/wireguard.ts';
 import { barringConditions, isBarring } from '#scheduler/conditions.ts';
+import { encryptedNetworks, whyNotReady } from '../../../orchestrator/nodes/wireguard.ts';
 import { nodeWordOf } from '../../../orchestrator/nodes/word.ts';
+import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -152,6 +154,34 @@ export function rebootProblemOf({ id, reboot, description }: Node): Problem | un
   };
 }
 
+/** Names what stops the switch to WireGuard, for which the tasks of encrypted networks wait. */
+export function tunnelProblemOf(view: StoreView): Problem | undefined {
+  const wireguard = view.cluster?.wireguard;
+  if (wireguard === undefined || requiresTunnel(wireguard)) return undefined;
+  const names = encryptedNetworks(view).map(({ spec }) => spec.name);
+  if (names.length === 0) return undefined;
+  const [cause] = [...view.nodes.all()]
+    .flatMap((node) => {
+      const reason = whyNotReady(view, node, wireguard);
+      return reason === undefined ? [] : `node ${nodeNameOf(view.nodes, node.id)}: ${reason}`;
+    })
+    .sort();
+  if (cause === undefined) return undefined;
+  return {
+    ...CLEAR_TEXT,
+    summary: `WireGuard is not on yet, so no task starts on these encrypted networks: ${names.sort().join(', ')}`,
+    cause,
+    next: 'shoal cluster tunnels',
+  };
+}
+
+const CLEAR_TEXT = {
+  key: 'clear-text',
+  kind: 'clear-text',
+  level: 'warning',
+  subject: { type: 'cluster', name: 'cluster' },
+} as const;
+
 /** Warns if the traffic of routes and published ports may cross the Internet unencrypted. */
 export function clearTextProblemOf({ cluster, nodes }: StoreView): Problem | undefined {
   if (carriesTraffic(cluster?.wireguard) || nodes.size < 2) return undefined;
@@ -159,12 +189,7 @@ export function clearTextProblemOf({ cluster, nodes }: StoreView): Problem | und
   const [address] = addresses.filter(isPublicAddress).sort();
   if (address === undefined) return undefined;
   return {
-    ...{
-      key: 'clear-text',
-      kind: 'clear-text',
-      level: 'warning',
-      subject: { type: 'cluster', name: 'cluster' },
-    },
+    ...CLEAR_TEXT,
     summary: 'the traffic between nodes is not encrypted',
     cause: `nodes reach each other at public addresses, such as ${address}, also with requests that arrived by HTTPS`,
     next: 'shoal cluster encrypt',

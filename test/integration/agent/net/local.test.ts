@@ -312,7 +312,7 @@ test.serial('invalid MAC address: refused without leaving a namespace or link', 
 });
 
 test.serial(
-  'refused requests: encrypted networks without keys, unknown networks, and the removal of networks in use',
+  'refused requests: encrypted networks without their mark, unknown networks, and the removal of networks in use',
   async (t) => {
     const node = topology.node(1);
     const encrypted = { ...NETWORK, options: { encrypted: '' } };
@@ -327,7 +327,7 @@ test.serial(
     const attachments = [{ networkId: NETWORK.id, address: '10.0.1.5', aliases: [] }];
     const refused = await refusal(t, () => node.net('openSandbox', request('a', '', { attachments })));
     t.is(refused.code, 'UNAVAILABLE');
-    t.regex(refused.message, /backend: the managers sent no keys/);
+    t.regex(refused.message, /backend: the managers did not mark it as encrypted/);
     t.is((await refusal(t, () => node.net('openSandbox', request('a', 'nonesuch')))).code, 'NOT_FOUND');
     const a = await start('a', OTHER.id);
     t.regex(

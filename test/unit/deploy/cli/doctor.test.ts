@@ -9,7 +9,6 @@ const GOOD: MachineFacts = {
   missingPrograms: [],
   missingFeatures: [],
   tables: { missing: [] },
-  encryptionModes: ['esp', 'userspace'],
   programFaults: [],
   crunVersion: '1.21',
   missingLimits: ['block I/O weight'],
@@ -54,7 +53,6 @@ test('doctor: each problem is named, with advice', (t) => {
       { missingPrograms: [{ name: 'ps', package: 'procps', lost: 'docker top fails' }] },
       'warning: the program ps is missing: docker top fails',
     ],
-    [{ encryptionModes: [] }, 'warning: this machine cannot take part in encrypted overlay networks'],
     [
       { tables: { missing: KERNEL_FEATURES.filter(({ name }) => name === 'timeouts') } },
       'warning: the kernel lacks CONFIG_NF_CONNTRACK_TIMEOUT: closed connections of published ports and routes are tracked for 2 minutes instead of some seconds',

@@ -254,23 +254,19 @@ test('a Traefik that is published at another port gives routes, and the report s
   t.regex(report, /published at other ports than 80 and 443/);
 });
 
-test('no route: disabled services, certificates of clients, encrypted networks, a mere redirect', (t) => {
+test('no route: disabled services, certificates of clients, a mere redirect', (t) => {
   const router = { 'routers.r.rule': HOST };
-  const networks = [
-    { Id: 'n1', Name: 'safe', Driver: 'overlay', Scope: 'swarm', Options: { encrypted: '' } },
-  ];
   const services = [
     service('web', { ...router, 'traefik.enable': 'false' }),
     service('web', { ...router, 'routers.r.tls.options': 'clients@file' }),
     service('web', { ...router, 'routers.r.service': 'api@internal' }),
-    service('web', router, { task: { Networks: [{ Target: 'n1' }] } }),
     service('web', {
       ...router,
       'routers.r.middlewares': 'm',
       'middlewares.m.redirectscheme.scheme': 'https',
     }),
   ];
-  for (const web of services) t.deepEqual(imported([web], { networks }).routes(), {});
+  for (const web of services) t.deepEqual(imported([web]).routes(), {});
 });
 
 test('rules: any text is read without an error', async (t) => {

@@ -87,11 +87,6 @@ const refused: readonly (readonly [body: object, code: FailureCode, message: str
     'network x: an IPv6 gateway other than fd00:1::1, which has the number of the IPv4 gateway, is not supported yet',
   ],
   [
-    { Name: 'x', Options: { encrypted: '' } },
-    'FAILED_PRECONDITION',
-    'network x: no node can encrypt it: nodes need Shoal 0.3.0 or later, and ESP in the kernel or the device /dev/net/tun',
-  ],
-  [
     { Name: 'x', Ingress: true, Options: { encrypted: '' } },
     'NOT_IMPLEMENTED',
     'network x: encrypted ingress networks are not supported yet',
