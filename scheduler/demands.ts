@@ -54,9 +54,7 @@ export function demandInCluster(facts: DemandFacts, revision: Revision): Demand 
     ...demandOf(revision),
     ...memoryDemandOf(facts, revision),
     offManagersIn: projectOffManagers(facts, facts.services.get(revision.serviceId)),
-    encrypted: networks.flatMap(({ encryption, spec }) =>
-      encryption ? { name: spec.name, mode: encryption.mode } : [],
-    ),
+    encryptedNetwork: networks.find(({ encryption }) => encryption)?.spec.name,
     usesMesh: hasIngress || networks.some(({ spec }) => (spec.driver ?? 'overlay') === 'overlay'),
     need: newestNeed([facts.needOf(revision), hasPerNode ? PER_NODE_NETWORKS : undefined]),
   };

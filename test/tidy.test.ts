@@ -112,7 +112,6 @@ const MODULES: Readonly<Record<string, Module>> = {
   'agent/core/cdi': { packages: ['ajv', 'yaml'] },
   'agent/net': { packages: ['dns-packet'] },
   'agent/net/plan': pure('agent/core/networks'),
-  'agent/net/tunnel': { sees: ['proto/base', 'agent/core/linux'], packages: ['koffi'] },
   'agent/api': { packages: ['ws'] },
   deploy: { sees: ['proto', 'scheduler', 'manager', 'agent'], packages: ['*'] },
   // The remote clients.

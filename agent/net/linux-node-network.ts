@@ -105,10 +105,6 @@ export class LinuxNodeNetwork implements NodeNetwork {
     this.#firewalls = firewalls;
   }
 
-  get espSession(): string {
-    return this.#modules.encryption?.espSession ?? '';
-  }
-
   hasLocal(networkId: string): boolean {
     return this.#wanted.locals.has(networkId);
   }
@@ -342,7 +338,6 @@ export class LinuxNodeNetwork implements NodeNetwork {
     await this.#flows.idle();
     await this.#wanted.compact();
     await this.#slots[Symbol.asyncDispose]();
-    await this.#modules.encryption?.[Symbol.asyncDispose]();
     this.wireguard?.[Symbol.dispose]();
     await this.#modules.proxy?.[Symbol.asyncDispose]();
     await this.#modules.machine[Symbol.asyncDispose]();

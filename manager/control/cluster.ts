@@ -2,7 +2,6 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import { DNS } from '#proto/types/dns.ts';
-import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
@@ -14,15 +13,13 @@ import { refuseReadOnly } from '#proto/types/trial.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { partedAt } from '#proto/types/volumes/lines.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
-import { carriesTraffic, WIREGUARD_PORT } from '#proto/types/wireguard.ts';
+import { carriesTraffic } from '#proto/types/wireguard.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { checkAcceptedTerms } from '../orchestrator/certificates/acme-settings.ts';
-import { withWireguard } from '../orchestrator/nodes/wireguard.ts';
-import { nodeNameOf } from '../orchestrator/slots.ts';
+import { encryptedNetworks, switchedOn, withWireguard } from '../orchestrator/nodes/wireguard.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
-import { runsRelease } from '../store/releases.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -31,7 +28,6 @@ import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { numberWarnings } from './cluster-numbers.ts';
 import { currentChecks } from './repository-checks.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
-import { whyNeedsTunnel } from './routes/networks.ts';
 import { checkIngressPorts } from './routes/ports.ts';
 import { resumption } from './suspensions.ts';
 
@@ -144,31 +140,31 @@ export class ClusterSettings {
   }
 
   /**
-   * Begins the switch to WireGuard, which manager/leader/node-keeper.ts carries out. Throws FAILED_PRECONDITION if a node is
-   * too old for it, or if the tunnel has another port.
+   * Begins the switch to WireGuard, which manager/leader/node-keeper.ts carries out. Throws FAILED_PRECONDITION if the tunnel
+   * is in use on another port.
    */
   async enableWireguard(requested: number | undefined): Promise<void> {
     const { store } = this.#modules;
     await retryOutOfSequence(async () => {
       const cluster = requireCluster(store.view());
-      const { port = requested ?? WIREGUARD_PORT, stage = 'accept' } = cluster.wireguard ?? {};
-      checkWireguardPort(cluster, requested ?? port);
-      const old = [...store.view().nodes.all()].filter((node) => !runsRelease(node, '0.5.0'));
-      if (old.length > 0)
-        throw refused(
-          `WireGuard needs Shoal 0.5.0 on all nodes: upgrade ${old.map(({ id }) => nodeNameOf(store.view().nodes, id)).join(', ')} first`,
-        );
-      await store.update(withWireguard(cluster, { port: requested ?? port, stage }));
+      const settings = switchedOn(cluster.wireguard);
+      const port = requested ?? settings.port;
+      checkWireguardPort(cluster, port);
+      await store.update(withWireguard(cluster, { ...settings, port }));
     });
   }
 
+  /** Begins the switch back to clear text. Throws FAILED_PRECONDITION while an encrypted network exists. */
   async disableWireguard(): Promise<void> {
     const { store } = this.#modules;
     await retryOutOfSequence(async () => {
       const cluster = requireCluster(store.view());
+      const names = encryptedNetworks(store.view()).map(({ spec }) => spec.name);
+      if (names.length > 0)
+        throw refused(
+          `WireGuard stays on while encrypted networks exist: remove ${names.sort().join(', ')} first`,
+        );
       if (cluster.wireguard === undefined) return;
-      refuseExposedRoutes(store.view());
-
       await store.update(withWireguard(cluster, { ...cluster.wireguard, isSwitchingOff: true }));
     });
   }
@@ -206,13 +202,6 @@ export class ClusterSettings {
         changes: [{ kind: 'putCluster', cluster: next }],
       });
     });
-  }
-}
-
-function refuseExposedRoutes(view: StoreView): void {
-  for (const { spec } of view.services.withRoutes.all()) {
-    const [problem] = routesOf(spec).flatMap((route) => whyNeedsTunnel(view, spec, route) ?? []);
-    if (problem !== undefined) throw refused(`service ${spec.name} needs WireGuard: ${problem}`);
   }
 }
 

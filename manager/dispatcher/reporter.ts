@@ -142,13 +142,11 @@ export class Reporter implements AsyncDisposable {
 
   /**
    * Triggers a report of applied versions when the leader waits for them: for a stopping task, which it releases once no
-   * node balances to the task; for new keys of a network, which all its nodes must have before the next rotation; for
-   * the order of a certificate, whose challenge the ingress nodes must answer; and for the verdict on changed routes.
+   * node balances to the task; for the order of a certificate, whose challenge the ingress nodes must answer; and for the
+   * verdict on changed routes.
    */
   #applied(batch: EventBatch): void {
     for (const event of batch.events) {
-      if (event.table === 'network' && event.row?.encryption !== undefined)
-        this.#pending.awaitVersion(event.row.version);
       if (event.table === 'certificate' && event.row?.order !== undefined) {
         this.#pending.awaitVersion(event.row.version);
         this.#wakeSoon();

@@ -288,6 +288,6 @@ export const SERVICE_ROUTES = {
   'POST /secrets/{id}/rotate': operation<{ body: { Data: string }; reply: RotatedView }>('deploy'),
   /** Replaces the `Data` of a config, and updates the services that use it. */
   'POST /configs/{id}/rotate': operation<{ body: { Data: string }; reply: RotatedView }>('deploy'),
-  /** Starts a rotation of the keys of an encrypted network. */
+  /** Makes all nodes replace their WireGuard keys. The network must be encrypted. */
   'POST /networks/{id}/rotate-keys': operation<{ reply: { Id: string } }>('administer'),
 };

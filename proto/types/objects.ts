@@ -151,9 +151,9 @@ export interface NodeDescription {
   readonly addresses?: readonly string[];
   /** Absent for nodes of releases that cannot replace their root certificate. */
   readonly tls?: NodeTls;
-  /** The encryption modes (EncryptionMode) that the node supports. Absent if its release cannot encrypt networks. */
+  /** Read only by a leader of 0.6.0: see ENCRYPTION_MODES. */
   readonly encryptionModes?: readonly string[];
-  /** Random id with which other nodes derive the keys of ESP packets from this node. Absent without ESP. */
+  /** Only nodes of 0.6.0 report it, and need it of each other until WireGuard is on. */
   readonly espSession?: string;
   readonly wireguard?: NodeWireguard;
   /** Differs after each boot. Absent if the daemon cannot reboot its machine. */

@@ -47,7 +47,7 @@ export function networkCommand(): Command {
   network
     .command('rotate-keys <network>')
     .description(
-      'Replace the keys of an encrypted overlay network within a minute, without interrupting traffic',
+      'Replace the WireGuard keys of all nodes, which protect an encrypted network; connections stay open',
     )
     .action(async (name: string, _opts: object, command: Command) => {
       console.log((await callApi(clientFor(command), 'POST /networks/{id}/rotate-keys', { id: name })).Id);

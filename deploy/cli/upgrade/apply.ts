@@ -14,6 +14,7 @@ import { rememberSsh } from '../fleet/setup.ts';
 import { printTable } from '../output.ts';
 import { awaitNothingMissing } from '../progress/polling.ts';
 import { withProgress } from '../progress/waiting.ts';
+import { refuseFormerEncryption } from './encrypted-networks.ts';
 import { nodeOf, readUpgradeFacts } from './facts.ts';
 import { setFailoverHold } from './failover-hold.ts';
 import { upgradeNode } from './node-step.ts';
@@ -64,6 +65,7 @@ export async function applyUpgrade(
     if (!opts.dryRun && nodes.every(isWell)) await finish(client, given);
     return console.log(`All nodes run ${target}.`);
   }
+  await refuseFormerEncryption(client);
   const reached = [...given, ...(await reach(await storedAddresses(client, given), stack))];
   // Reaching them has waited for an installation that a killed client had begun.
   if (nodes.every(isWell)) await settledNodes(client);

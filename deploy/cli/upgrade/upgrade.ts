@@ -5,6 +5,7 @@ import { addressFor, clientFor } from '../context.ts';
 import { withConfirmation, withPackageOption } from '../fleet/commands.ts';
 import { printJson, printTable } from '../output.ts';
 import type { ApplyOpts } from './apply.ts';
+import { refuseFormerEncryption } from './encrypted-networks.ts';
 import { readUpgradeFacts } from './facts.ts';
 import { planUpgrade, type UpgradePlan } from './plan.ts';
 
@@ -18,6 +19,7 @@ export function upgradeCommand(): Command {
     .action(async (opts: { json: boolean }, command: Command) => {
       const client = clientFor(command);
       const plan = planUpgrade(await readUpgradeFacts(client, SHOAL_VERSION));
+      if (plan.steps.some(({ isDone }) => !isDone)) await refuseFormerEncryption(client);
       if (opts.json) return printJson(plan);
       await printPlanHeading(client);
       print(plan);

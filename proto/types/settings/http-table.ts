@@ -227,7 +227,7 @@ export const ROUTE_SETTINGS = {
     label: 'shoal.http.allow-unencrypted',
     type: types.BOOLEAN,
     fallback: 'false',
-    help: 'Accepts that requests travel unencrypted between nodes, although the service is on an encrypted network.',
+    help: 'No longer needed: a cluster with an encrypted network sends all requests through WireGuard.',
     ...ROUTE,
   },
 } as const satisfies Record<string, Setting>;

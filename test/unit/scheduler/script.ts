@@ -1,11 +1,12 @@
 import { revision as revisionConverter } from '#proto/convert/service.ts';
-import type { EncryptionMode } from '#proto/types/encryption.ts';
+import { ENCRYPTED } from '#proto/types/encryption.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Network, Node, Revision, Service, Task } from '#proto/types/objects.ts';
 import type { LabelMap, Mount, PortConfig, TaskSpec } from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
+import type { NodeWireguard, WireguardStage } from '#proto/types/wireguard.ts';
 import { type ClusterFacts, pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeCounters } from '#scheduler/node-counters.ts';
 import { type CountedNodes, NodeLoads } from '#scheduler/node-loads.ts';
@@ -21,7 +22,7 @@ import { place } from '#scheduler/place.ts';
  *   place SERVICE [n=1] …          places pending tasks; slot=, on=NODE (a global service), v= (spec version)
  *
  * Requirements of tasks: cpu=, memory=, KIND= (generic), constraint=, platform=os/arch, host-port=tcp/80, max=, spread=LABEL, strategy=binpack, mount=TYPE,
- * with=SERVICES, apart-from=SERVICES, load=measured, encrypted=MODE (a network). `encryption=MODE` is what a node can do.
+ * with=SERVICES, apart-from=SERVICES, load=measured, encrypted=NAME (a network). `wireguard=STAGE` is a node's tunnel.
  * network=DRIVER and ingress-port=tcp/80 are further requirements; `mesh=no` is a node without a mesh index.
  * plugin=NAME is a volume plugin that a node has, or that a task needs.
  */
@@ -41,7 +42,7 @@ const LISTS = [
   'mount',
   'plugin',
   'encrypted',
-  'encryption',
+  'wireguard',
   'network',
   'ingress-port',
 ];
@@ -185,11 +186,14 @@ function serviceOf(id: ServiceId): Service {
   };
 }
 
-/** Returns the encrypted network `net-MODE`, or else a network whose id is its driver. */
+function tunnelOf(stage: WireguardStage | undefined): { wireguard: NodeWireguard } | undefined {
+  return stage && { wireguard: { publicKey: '', stage, isUserspace: false, unreached: [], relayed: [] } };
+}
+
+/** Returns the encrypted network `net-NAME`, or else a network whose id is its driver. */
 function networkOf(id: NetworkId): Network {
   if (!id.startsWith('net-')) return { ...stored(0), id, spec: { name: id, driver: id } };
-  const mode = id.slice('net-'.length) as EncryptionMode;
-  return { ...stored(0), id, spec: { name: id }, encryption: { mode, keys: [], rotatedAtMs: 0 } };
+  return { ...stored(0), id, spec: { name: id }, encryption: ENCRYPTED };
 }
 
 function nameOf(task: Task): string {
@@ -225,7 +229,7 @@ function nodeOf(name: string, words: Words): Node {
       },
       peerAddr: '',
       dataPathAddr: '',
-      encryptionModes: words.get('encryption') ?? [],
+      ...tunnelOf(words.get('wireguard')?.[0] as WireguardStage | undefined),
     },
   };
 }
@@ -272,7 +276,7 @@ function revisionOf(service: string, specVersion: number, words: Words): Revisio
       resources: { reservations },
       placement,
       networks: [
-        ...(words.get('encrypted') ?? []).map((mode) => `net-${mode}`),
+        ...(words.get('encrypted') ?? []).map((name) => `net-${name}`),
         ...(words.get('network') ?? []),
       ].map((target) => ({ target })),
     },

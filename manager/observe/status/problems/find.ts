@@ -18,7 +18,13 @@ import { withRefusedLogin } from './logins.ts';
 import { lossProblems } from './losses.ts';
 import { missingBackupProblems } from './missing-backups.ts';
 import { overlapProblems } from './networks.ts';
-import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
+import {
+  clearTextProblemOf,
+  nodeProblems,
+  obstacleKeyOf,
+  rebootProblemOf,
+  tunnelProblemOf,
+} from './nodes.ts';
 import { oomProblemOf } from './oom-kills.ts';
 import { pauseProblemOf } from './pauses.ts';
 import { receiverProblemOf } from './receivers.ts';
@@ -50,7 +56,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
   const found = [
     ...[...view.nodes.all()].flatMap((node) => nodeProblems(counted, node)),
     ...[...view.nodes.all()].flatMap((node) => rebootProblemOf(node) ?? []),
-    ...[clearTextProblemOf(view) ?? []].flat(),
+    ...[tunnelProblemOf(view) ?? clearTextProblemOf(view) ?? []].flat(),
     ...overlapProblems(view),
     ...restoredProblems(view),
     ...ofServices,

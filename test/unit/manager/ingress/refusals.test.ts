@@ -1,8 +1,7 @@
 import test from 'ava';
 import { routeProblems } from '#manager/control/routes/checks.ts';
 import type { Change } from '#manager/store/changes.ts';
-import { seededRandom } from '#proto/base/random.ts';
-import { newEncryption } from '#proto/types/encryption.ts';
+import { ENCRYPTED } from '#proto/types/encryption.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
@@ -105,10 +104,9 @@ test('the ports of ingress nodes are refused in both directions, and when they c
 
 test('jobs, labels of containers, and networks that do not fit a route are refused', async (t) => {
   await using lab = await ApiLab.open();
-  const encryption = newEncryption('esp', 0, seededRandom(1));
   await lab.write({
     kind: 'putNetwork',
-    network: { id: deriveId('safe'), spec: { name: 'safe', driver: 'overlay' }, encryption },
+    network: { id: deriveId('safe'), spec: { name: 'safe', driver: 'overlay' }, encryption: ENCRYPTED },
   });
   const on = (Target: string, keys: LabelMap = {}): Promise<string> =>
     put(lab, routed('web', { host, ...keys }, { task: { Networks: [{ Target }] } }));
@@ -124,9 +122,8 @@ test('jobs, labels of containers, and networks that do not fit a route are refus
   t.regex(await on('none'), /network none/);
   t.regex(await on('host', { port: '80' }), /ingress nodes listen on this port themselves/);
   t.is(await put(lab, routed('web', { host })), 'ok');
-  t.regex(await on('safe'), /network safe is encrypted.* shoal.http.allow-unencrypted=true/);
+  t.is(await on('safe'), 'ok');
   t.is(await on('safe', { 'allow-unencrypted': 'true' }), 'ok');
-  t.is(await on('safe', { protocol: 'tls' }), 'ok');
 });
 
 test('a secret or config of a route must exist and fit, also after a rotation, and cannot be removed', async (t) => {
