@@ -1,5 +1,5 @@
 import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
-import { codeOf, messageOf } from '#proto/base/errors.ts';
+import { codeOf, messageOf, subcodeOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { type ImageName, parseImageName, pinnedName } from '#proto/types/image-name.ts';
@@ -113,7 +113,8 @@ type Outcome = { readonly found: ResolvedImage; readonly pinned: PinnedImage } |
 
 /**
  * Adds the image's current digest and platforms to the task spec; the image name that the client sent stays. If the
- * image cannot be resolved, returns the spec unchanged with Docker's warning.
+ * image cannot be resolved, returns the spec unchanged with Docker's warning. Throws if only a worker has the tag and it may
+ * not be used: a task on that worker would run it.
  */
 export async function pinImage(
   task: TaskSpec,
@@ -125,12 +126,15 @@ export async function pinImage(
   const name = parseImageName(task.container.image);
   if (name === undefined || request.image === 'unpinned') return { task, warnings: [] };
   if (name.digest !== undefined) return { task, warnings: await workerWarnings(task, name, context) };
-  return withOutcome(task, await resolve(task, name, RESOLVE_MS_MAX, context), context);
+  const outcome = await resolve(task, name, RESOLVE_MS_MAX, context);
+  refuseWorkerTag(outcome);
+  return withOutcome(task, outcome, context);
 }
 
 /**
  * Pins the image of an updated service. The tag is resolved again if the user specified the image, or if the update replaces
- * the tasks anyway (Docker also pulls the tag for new containers). Otherwise the current digest stays.
+ * the tasks anyway (Docker also pulls the tag for new containers). Otherwise the current digest stays. Throws like
+ * `pinImage` if the tag is new to the service.
  */
 export async function repinImage(
   before: Pick<Service, 'spec' | 'updatedAtMs'>,
@@ -154,6 +158,7 @@ export async function repinImage(
     return { task: { ...task, pinned: current }, warnings };
   }
   const outcome = await resolve(task, name, RESOLVE_MS_MAX, context);
+  if (current === undefined && !hasTag(was, name)) refuseWorkerTag(outcome);
   const result =
     current !== undefined && isOlderThan(before.updatedAtMs, outcome)
       ? { task: { ...task, pinned: current }, warnings: [keptWarning(current, outcome)] }
@@ -188,6 +193,16 @@ export async function pinExistingImage(
   if ('error' in outcome && was?.container.image !== image) throw outcome.error;
   if ('error' in outcome || name.digest === undefined) return withOutcome(task, outcome, context);
   return { task: { ...task, pinned: { ...outcome.pinned, image } }, warnings: [] };
+}
+
+function refuseWorkerTag(outcome: Outcome): void {
+  if ('error' in outcome && subcodeOf(outcome.error) === 'worker-tag') throw outcome.error;
+}
+
+/** Whether a spec names this tag, in any spelling. */
+function hasTag({ container }: TaskSpec, tag: ImageName): boolean {
+  const name = parseImageName(container.image);
+  return name !== undefined && name.digest === undefined && pinnedName(name, '') === pinnedName(tag, '');
 }
 
 function isResolvedAgain(before: ServiceSpec, after: ServiceSpec, { image }: PinRequest): boolean {
@@ -243,7 +258,11 @@ function withOutcome(task: TaskSpec, outcome: Outcome, { clientWarns }: PinReque
     const { warning } = outcome.found;
     return { task: { ...task, pinned: outcome.pinned }, warnings: warning === undefined ? [] : [warning] };
   }
-  // If only a worker has the image, add why its tag is not used: Docker's warning does not say so.
+  if (subcodeOf(outcome.error) === 'worker-tag') {
+    const kept = `the service keeps image ${task.container.image} without a digest, so a worker that has this tag runs its own image. On other nodes, ${messageOf(outcome.error)}`;
+    return { task, warnings: [kept] };
+  }
+  // Docker's warning names no cause, such as a broken certificate file of the registry.
   const reasons = codeOf(outcome.error) === 'FAILED_PRECONDITION' ? [messageOf(outcome.error)] : [];
   return { task, warnings: [...(clientWarns ? [] : [warningFor(task.container.image)]), ...reasons] };
 }

@@ -31,7 +31,7 @@ export const FAILURES = {
 export type FailureCode = keyof typeof FAILURES;
 
 /** Tells apart failures of one code, for callers in the same thread. */
-type Subcode = 'no-container' | 'no-leader' | 'no-user' | 'wrong-key';
+type Subcode = 'no-container' | 'no-leader' | 'no-user' | 'worker-tag' | 'wrong-key';
 
 export function subcodeOf(error: unknown): Subcode | undefined {
   return error instanceof ShoalError ? error.subcode : undefined;

@@ -81,6 +81,8 @@ async function refusedTags(t: ExecutionContext, cluster: E2eCluster): Promise<vo
   );
   await cluster.docker('m1', 'rmi', '-f', OF_WORKER);
   t.regex((await cluster.try('m1', ...createArgs('refused', OF_WORKER))).err, refusal);
+  // The name is still free, and only this client can say that it wants no lookup.
+  await cluster.shoal('m1', createArgs('refused', OF_WORKER, '--no-resolve-image'));
   await waitFor('the task says why', async () =>
     refusal.test(await cluster.docker('m1', 'service', 'ps', '--no-trunc', 'refused')),
   );

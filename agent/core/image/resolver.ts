@@ -1,4 +1,4 @@
-import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { configPlatform } from '#proto/image/platform.ts';
 import {
   familiarName,
@@ -178,7 +178,7 @@ export class Resolver {
     const refusal = worker && workerTagRefusal({ ...facts, isAllowed: this.#accepts(tag) });
     if (refusal) {
       const message = `image ${image} of ${worker} is not used, because ${refusal}. Its registry gave none: ${messageOf(error)}`;
-      throw refused(message, { cause: error });
+      throw new ShoalError('FAILED_PRECONDITION', message, { cause: error, subcode: 'worker-tag' });
     }
     const warning = fallbackWarning(image, tag, messageOf(error));
     this.#modules.store.modules.log.warn('an image is taken from a node instead of its registry', {

@@ -35,6 +35,9 @@ test.serial('a tag that only a worker has is refused by default, and its digest 
     const { err } = await cluster.try('m1', 'pull', image);
     t.regex(err, /of worker w1 .* takes no tags from workers.*--worker-images warn/);
     t.false((await cluster.lines('m1', 'images', '-q', '--no-trunc')).includes(id));
+    const created = await cluster.try('m1', 'service', 'create', '-d', '--name', 'of-worker', image);
+    t.regex(created.err, /Error response from daemon: .* takes no tags from workers/);
+    t.deepEqual(await cluster.lines('m1', 'service', 'ls', '-q', '--filter', 'name=of-worker'), []);
     const pinned = /name it (\S+)\./.exec(err)?.[1] ?? '';
     await cluster.docker('m1', 'pull', pinned);
     t.is(await cluster.docker('m1', 'image', 'inspect', '--format={{.Id}}', pinned), id);

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { type ImageResolver, pinImage, repinImage } from '#manager/control/image-pin.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { type Placement, type ServiceSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
@@ -67,4 +68,28 @@ test('pinning: a client that disconnects cancels the resolution', async (t) => {
   client.abort(new Error('gone'));
   await t.throwsAsync(pinning, { message: 'gone' });
   t.true(signals[0]?.aborted);
+});
+
+test("a worker's tag: is refused unless the service has it already, or the client asks for no lookup", async (t) => {
+  const refusal = new ShoalError('FAILED_PRECONDITION', 'only w1 has it', { subcode: 'worker-tag' });
+  const given = modules(() => Promise.reject(refusal));
+  const specOf = (image: string): ServiceSpec => ({
+    name: 'web',
+    mode: { kind: 'global' },
+    task: { container: { image } },
+  });
+  const update = (from: string, to: string, image: 'named' | 'unpinned' = 'named') =>
+    repinImage({ spec: specOf(from), updatedAtMs: 0 }, specOf(to), given, undefined, { image });
+  await t.throwsAsync(pinImage(TASK, given, undefined, { clientWarns: true }), { is: refusal });
+  for (const from of ['app:0', `app:0@${DIGEST}`, 'other:1'])
+    await t.throwsAsync(update(from, 'app:1'), { is: refusal }, from);
+
+  const unresolved = { task: TASK, warnings: [] };
+  t.deepEqual(await pinImage(TASK, given, undefined, { image: 'unpinned' }), unresolved);
+  t.deepEqual(await update('app:0', 'app:1', 'unpinned'), unresolved);
+  t.is((await update(`app:1@${DIGEST}`, 'app:1')).task.pinned?.image, `app:1@${DIGEST}`);
+  t.regex(
+    (await update('app', 'app:latest')).warnings.join(),
+    /keeps image app:latest .* runs its own image/,
+  );
 });

@@ -102,7 +102,7 @@ test.serial('a tag that only a worker has is used with a warning that names the 
   t.is((await m2.images.resolve(name)).digest, second, 'the copy on a manager is not its own tag');
   cluster.allowsWorkerImages = false;
   const refused = { message: /worker host-w1 .*takes no tags from workers/ };
-  await t.throwsAsync(m2.images.resolve(name), refused);
+  t.like(await t.throwsAsync(m2.images.resolve(name), refused), { subcode: 'worker-tag' });
   await t.throwsAsync(pull(w2), refused);
   cluster.nodes.delete('w1');
   await t.throwsAsync(m1.images.resolve(name), refused);
