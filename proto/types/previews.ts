@@ -41,6 +41,11 @@ export function sharedPrefixOf({ of }: Preview): string {
   return `${of}.preview.`;
 }
 
+/** Whether a name begins with the `sharedPrefixOf` some stack. */
+export function isSharedByPreviews(name: string): boolean {
+  return /^[^.]+\.preview\./.test(name);
+}
+
 /** Returns the start of the names of a preview's images. `prefix` is that of the caller's images. */
 export function previewImagePrefixOf(stack: string, prefix: string): string {
   // No project has a name with a dot, so no member may use an administrator's images.

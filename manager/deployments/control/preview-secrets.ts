@@ -1,5 +1,10 @@
 import type { SecretOrConfig } from '#proto/types/objects.ts';
-import { type Preview, SHARED_SECRETS_KEY, sharedPrefixOf } from '#proto/types/previews.ts';
+import {
+  isSharedByPreviews,
+  type Preview,
+  SHARED_SECRETS_KEY,
+  sharedPrefixOf,
+} from '#proto/types/previews.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { findByNames, shortName } from '#proto/types/stacks.ts';
 import { versionOf } from '../../orchestrator/secret-versions.ts';
@@ -9,9 +14,10 @@ import { ownerOf, type StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 
 /*
- * Keeps the values of production's secrets from a preview. A refusal confirms a guess, so values are compared only with secrets
- * that the caller could also read by running code. If production has others, the request must declare each secret of the
- * preview as its own or as shared, whatever its value.
+ * Keeps the values of production's secrets from a preview. Production is all that is no preview, because the files do not tell
+ * under which name or in which project it runs. A refusal confirms a guess, so values are compared only with secrets that the
+ * caller could also read by running code. If there may be others, the request must declare each secret of the preview as its own
+ * or as shared, whatever its value.
  */
 
 /** A secret as a service names it. */
@@ -25,16 +31,18 @@ interface Use {
 /** What a client stores for an empty file, because a secret cannot be empty. */
 const EMPTY_TEMPLATE = '{{""}}';
 
-/** Reports the secrets of a preview that have, or may have, a value of the stack that it copies. */
+/** Reports the secrets of a preview that have, or may have, a value of production. */
 export function checkPreviewSecrets(
   { view, stack, findings }: StackDraft,
-  { preview, sharedSecrets = [], ownSecrets = [] }: StackRequest & { readonly preview: Preview },
+  request: StackRequest & { readonly preview: Preview },
   specs: readonly ServiceSpec[],
 ): void {
-  const { of } = preview;
+  const { preview, sharedSecrets = [], ownSecrets = [] } = request;
   const prefix = sharedPrefixOf(preview);
-  const ofProduction = secretsOfStack(wholeOf(view), of);
+  const ofProduction = secretsOfProduction(wholeOf(view), stack);
   const readable = ofProduction.filter((secret) => isReadable(view, secret));
+  const readsAll = readable.length === ofProduction.length;
+  const byValue = Map.groupBy(readable, trimmedValueOf);
   const uses = specs.flatMap((spec) => usesOf(view, spec));
   for (const [name, all] of Map.groupBy(uses, (use) => use.name)) {
     const isExternal = name.startsWith(prefix);
@@ -42,12 +50,15 @@ export function checkPreviewSecrets(
     const keys = [...all.flatMap(({ variable }) => variable ?? []), key];
     if (keys.some((each) => sharedSecrets.includes(each))) continue;
     const own = all.flatMap(({ secret }) => (secret && isReadable(view, secret) ? secret : []));
-    const same = readable.find((other) => own.some((secret) => hasSameValue(secret, other)));
-    const isUndecided = readable.length < ofProduction.length && !isExternal && !ownSecrets.includes(name);
+    const same = own
+      .map(trimmedValueOf)
+      .filter(givesAccess)
+      .flatMap((value) => byValue.get(value) ?? [])[0];
+    const isUndecided = !readsAll && !isExternal && !ownSecrets.includes(name);
     if (same === undefined && !isUndecided) continue;
     const cause = same
-      ? `a preview cannot have the value that ${of} has in its secret ${currentNameOf(same)}`
-      : `it may have the value that it has in ${of}, whose secrets you may not read`;
+      ? `a preview cannot have the value of the secret ${currentNameOf(same)}`
+      : "it may have a value of production, because you may not read all of this cluster's secrets";
     const remedy = isExternal
       ? `give it another value with "shoal secret rotate ${name} FILE"`
       : 'give it another value in compose.preview.yaml';
@@ -58,20 +69,24 @@ export function checkPreviewSecrets(
   }
 }
 
-/** Returns all versions of the secrets that a stack owns or uses. A replaced value may still be valid. */
-function secretsOfStack(view: StoreView, stack: string): SecretOrConfig[] {
+/** Returns all versions of the secrets that are not only those of previews. A replaced value may still be valid. */
+function secretsOfProduction(view: StoreView, previewStack: string): SecretOrConfig[] {
+  const isPreview = (stack: string | undefined): boolean =>
+    stack !== undefined && (stack === previewStack || view.stacks.get(stack)?.preview !== undefined);
   const specs = [
-    ...[...view.services.all()].flatMap(({ spec }) => (ownerOf(spec) === stack ? spec : [])),
-    ...view.deployments.unfinishedOf(stack).flatMap(({ spec }) => spec.services),
+    ...[...view.services.all()].map(({ spec }) => spec),
+    ...[...view.deployments.unfinished.all()].flatMap(({ spec }) => spec.services),
   ];
   const used = new Set(
     specs
+      .filter((spec) => !isPreview(ownerOf(spec)))
       .flatMap((spec) => usesOf(view, spec))
       .flatMap(({ secret }) => (secret ? currentNameOf(secret) : [])),
   );
-  return [...view.secrets.all()].filter(
-    (each) => ownerOf(each.spec) === stack || used.has(currentNameOf(each)),
-  );
+  return [...view.secrets.all()].filter((each) => {
+    const name = currentNameOf(each);
+    return used.has(name) || !(isPreview(ownerOf(each.spec)) || isSharedByPreviews(name));
+  });
 }
 
 function usesOf({ secrets }: StoreView, spec: ServiceSpec): Use[] {
@@ -97,12 +112,11 @@ function currentNameOf({ spec }: SecretOrConfig): string {
   return versionOf(spec) ?? spec.name;
 }
 
-/** Editors and `echo` add a line break, which most programs ignore. An empty value gives no access. */
-function hasSameValue(a: SecretOrConfig, b: SecretOrConfig): boolean {
-  const value = trimmedValueOf(a);
-  return value !== '' && value !== EMPTY_TEMPLATE && value === trimmedValueOf(b);
+function givesAccess(value: string): boolean {
+  return value !== '' && value !== EMPTY_TEMPLATE;
 }
 
+/** Editors and `echo` add a line break, which most programs ignore. */
 function trimmedValueOf({ spec }: SecretOrConfig): string {
   return Buffer.from(spec.data).toString('latin1').trim();
 }

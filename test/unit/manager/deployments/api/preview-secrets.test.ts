@@ -7,6 +7,7 @@ import { ANN, BOB, ProjectLab } from '../../projects/lab.ts';
 import { file, secretReference, service } from './stack-lab.ts';
 
 const Preview = { Name: 'x', Of: 'shop' };
+const OWN = { OwnSecrets: ['shop-x_pay'] };
 const PLAN = '/shoal/stacks/shop-x/plan';
 
 /** Ann deploys production with a file, an empty file and an external secret, and rotates two of them. */
@@ -54,7 +55,8 @@ test('preview: each value of production is refused under any name, unless the se
         value,
       );
     }
-  for (const value of ['test', '{{""}}']) t.deepEqual(await problemsOf(lab, ANN, previewWith(value)), []);
+  for (const value of ['test', '{{""}}'])
+    t.deepEqual(await problemsOf(lab, ADMINISTRATOR, previewWith(value)), []);
   await lab.deploy(previewWith('live', { SharedSecrets: ['pay'] }), 'shop-x');
   t.true(lab.contents('secret').includes('shop-x_pay=live'));
 });
@@ -73,7 +75,7 @@ test('preview: its external secrets, variables and rotated values are compared, 
   t.regex((await problemsOf(lab, ANN, variable)).join(), /\[PAY\]/);
   t.deepEqual(await problemsOf(lab, ANN, { ...variable, SharedSecrets: ['PAY'] }), []);
 
-  await lab.deploy(previewWith('test'), 'shop-x');
+  await lab.deploy(previewWith('test', OWN), 'shop-x');
   await lab.must(ANN, 'POST', '/secrets/shop-x_pay/rotate', { Data: btoa('live') });
   await lab.settle();
   t.regex((await problemsOf(lab, ANN, previewWith('test'))).join(), /cannot have the value/);
@@ -89,4 +91,22 @@ test("preview: who may not read production's secrets gets the same plan for a ri
       t.deepEqual(right, await planOf('evil'));
       t.is(right.Problems.length, Object.keys(declared).length === 0 ? 1 : 0);
     }
+});
+
+test('preview: production is found under any name, and other previews are not production', async (t) => {
+  await using lab = await withProduction();
+  await lab.must(ANN, 'POST', '/secrets/create', file('other.preview.mail', 'test'));
+  await lab.deploy(previewWith('test', OWN), 'shop-x');
+  const container = { Secrets: [secretReference('pay-x_key')] };
+  const ofPay = (value: string): DeploymentRequest => ({
+    Services: [service('pay-x_web', { container })],
+    Secrets: [file('pay-x_key', value)],
+    Preview: { Name: 'x', Of: 'pay' },
+  });
+  const path = '/shoal/stacks/pay-x';
+  for (const caller of [ADMINISTRATOR, { ...callerOf('eva', { '*': 'deployer' }), project: 'blog' }]) {
+    t.regex(await lab.refusal(caller, 'POST', `${path}/deployments`, ofPay('live')), /the secret shop_key/);
+    t.deepEqual((await lab.must<StackPlanView>(caller, 'POST', `${path}/plan`, ofPay('test'))).Problems, []);
+  }
+  t.regex(await lab.refusal(BOB, 'POST', `${path}/deployments`, ofPay('live')), /may not read/);
 });
