@@ -11,8 +11,6 @@ const tracked = (...patterns: string[]): string[] =>
 const PAGES = tracked('*.md', ':!test/data');
 const GROUPED = PAGES.filter((path) => /^docs\/(start|guides|concepts|reference)\//.test(path));
 const WRITTEN = GROUPED.filter((path) => !read(path).startsWith('<!-- Generated'));
-/** Messages of released versions name these. */
-const RELEASED_ADDRESSES = ['docs/labels.md', 'docs/from-docker.md'];
 
 function proseOf(page: string): string {
   return read(page).replaceAll(/^```.*?^```/gms, '');
@@ -58,7 +56,7 @@ test('manual: the pages that messages, examples and comments name exist', (t) =>
   );
   t.true(named.length > 10);
   t.deepEqual(
-    [...named, ...RELEASED_ADDRESSES].filter((address) => !exists(address)),
+    named.filter((address) => !exists(address)),
     [],
   );
 });
@@ -69,10 +67,10 @@ test('manual: the index names every page, and every page is in a group', (t) => 
     GROUPED.filter((page) => !indexed.includes(page)),
     [],
   );
-  t.deepEqual(
-    PAGES.filter((page) => /^docs\/(?!design\/)/.test(page) && !GROUPED.includes(page)).sort(),
-    ['docs/README.md', 'docs/limits.md', ...RELEASED_ADDRESSES].sort(),
-  );
+  t.deepEqual(PAGES.filter((page) => /^docs\/(?!design\/)/.test(page) && !GROUPED.includes(page)).sort(), [
+    'docs/README.md',
+    'docs/limits.md',
+  ]);
 });
 
 test('manual: no page speaks of releases that cannot share a cluster with this one', (t) => {
