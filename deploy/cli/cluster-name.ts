@@ -1,32 +1,24 @@
 import type { ClusterIdentityView } from '#proto/api/access.ts';
 import { type Args, callApi, type Transport } from '#proto/api/client.ts';
-import { EngineClient, isUnknownRoute } from './engine-client.ts';
+import { EngineClient } from './engine-client.ts';
 import { harmless } from './terminal.ts';
 
 const SHORT_ID_LENGTH = 12;
 /** A plan is shown without the name, rather than late. */
 const RESPONSE_MS_MAX = 5_000;
 
-/** Returns the id and the name of the cluster, which every role may read; undefined if the manager is older than 0.6.0. */
+/** Returns the id and the name of the cluster, which every role may read; undefined until the first leader has stored it. */
 export async function readCluster(
   client: Transport,
   opts: Pick<Args<'GET /shoal/access/whoami'>, 'stale' | 'signal'> = {},
 ): Promise<ClusterIdentityView | undefined> {
-  try {
-    return (await callApi(client, 'GET /shoal/access/whoami', { ...opts, query: { cluster: true } })).Cluster;
-  } catch (error) {
-    if (isUnknownRoute(error)) return undefined;
-    throw error;
-  }
+  return (await callApi(client, 'GET /shoal/access/whoami', { ...opts, query: { cluster: true } })).Cluster;
 }
 
 /** Returns what follows the word "cluster" in plans and questions. Needs no quorum, and never throws. */
 export async function clusterName(client: Transport): Promise<string> {
   const signal = AbortSignal.timeout(RESPONSE_MS_MAX);
-  const cluster = await readCluster(client, { stale: true, signal })
-    // A manager before 0.6.0 knows no name, but has the id.
-    .then(async (found) => found ?? { ID: (await callApi(client, 'GET /swarm', { stale: true, signal })).ID })
-    .catch(() => undefined);
+  const cluster = await readCluster(client, { stale: true, signal }).catch(() => undefined);
   return harmless(nameOf(cluster, client instanceof EngineClient ? client.address : undefined));
 }
 

@@ -12,14 +12,24 @@ import {
 import { systemClock } from '#proto/base/clock.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { addressOf, hostAndPort } from '#proto/http/hosts.ts';
-import { API_MINOR_OF_ALL_RELEASES, releaseOf, whyNoNeighbour } from '#proto/types/version.ts';
+import { releaseOf, SHOAL_VERSION, whyNoNeighbour } from '#proto/types/version.ts';
 import type { Endpoint, TlsSettings } from './endpoint.ts';
 import { connectBySsh } from './ssh/daemon-line.ts';
 import { parseSshTarget } from './ssh/ssh.ts';
 
-/** Whether the daemon lacks the route, as an older release does. */
+/** The daemon, or the leader to which it has forwarded the request, lacks one of Shoal's routes. */
+class UnknownRouteError extends ApiError {
+  constructor(method: string, path: string) {
+    super(
+      501,
+      `${method} ${path} is unknown there: expected Shoal ${SHOAL_VERSION} on the daemon and its managers. Check that with "shoal upgrade plan", or name another daemon with --host`,
+    );
+  }
+}
+
+/** For the few commands that have to work with the previous release without one of the new routes. */
 export function isUnknownRoute(error: unknown): boolean {
-  return error instanceof ApiError && error.status === 404 && error.message === 'page not found';
+  return error instanceof UnknownRouteError;
 }
 
 export interface CallOpts extends SendOpts {
@@ -54,7 +64,8 @@ const NOTABLE_WAIT_MS = 500;
 const SWITCHING_PROTOCOLS = 101;
 /** These tell which release a daemon runs, so they work with every release. */
 const IDENTIFYING_PATHS = ['/_ping', '/version', '/info'];
-const API_VERSION = `1.${API_MINOR_OF_ALL_RELEASES}`;
+/** The commands read the responses of this version of the Engine API, also from a Docker daemon that they import. */
+const API_VERSION = '1.51';
 
 /** A client for the Engine API over a Unix socket, TCP, TLS or SSH, used by all of Shoal's tools. */
 export class EngineClient {
@@ -115,18 +126,16 @@ export class EngineClient {
   async open(method: string, path: string, opts: CallOpts = {}): Promise<IncomingMessage> {
     const response = await this.#send(method, path, opts);
     if (!IDENTIFYING_PATHS.includes(path)) refuseOtherRelease(method, response);
-    const status = response.statusCode ?? 500;
-    if (status < 400) return response;
-    throw new ApiError(status, messageOf(await readBodyText(response), status));
+    if ((response.statusCode ?? 500) < 400) return response;
+    throw await errorOf(method, path, response);
   }
 
   /** Returns the raw connection of a request that takes it over, such as the start of an exec. Each direction ends separately. */
   async hijack(method: string, path: string, opts: CallOpts): Promise<Duplex> {
     const headers = { Connection: 'Upgrade', Upgrade: 'tcp' };
     const response = await this.#send(method, path, { ...opts, headers });
-    const status = response.statusCode ?? 500;
-    if (status === SWITCHING_PROTOCOLS) return response.socket;
-    throw new ApiError(status, messageOf(await readBodyText(response), status));
+    if (response.statusCode === SWITCHING_PROTOCOLS) return response.socket;
+    throw await errorOf(method, path, response);
   }
 
   /** Goes on with another manager only if no connection was made, so that no request runs twice. */
@@ -271,6 +280,14 @@ async function readBodyText(response: IncomingMessage): Promise<string> {
   let text = '';
   for await (const chunk of response) text += chunk;
   return text;
+}
+
+async function errorOf(method: string, path: string, response: IncomingMessage): Promise<ApiError> {
+  const status = response.statusCode ?? 500;
+  const message = messageOf(await readBodyText(response), status);
+  // The Engine API has no error codes: only this fixed body tells a missing route from a missing object.
+  const isUnknown = status === 404 && message === 'page not found' && path.startsWith('/shoal/');
+  return isUnknown ? new UnknownRouteError(method, path.replace(/\?.*/, '')) : new ApiError(status, message);
 }
 
 function messageOf(text: string, status: number): string {

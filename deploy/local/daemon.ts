@@ -39,9 +39,7 @@ export async function startDaemon(node: LocalNode, program = SHOALD, onExit?: Ex
   await mkdir(dirname(node.socket), { recursive: true });
   await mkdir(dirname(node.logFile), { recursive: true });
   const log = await open(node.logFile, 'a');
-  // Releases before 0.4.0 do not have this flag.
-  const plugins = program === SHOALD ? pluginFlagsOf(node) : [];
-  const child = spawn('nsenter', inside(node, program, ...flagsOf(node), ...plugins), {
+  const child = spawn('nsenter', inside(node, program, ...flagsOf(node), ...pluginFlagsOf(node)), {
     stdio: ['ignore', log.fd, log.fd],
     detached: true,
   });

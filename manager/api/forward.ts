@@ -1,20 +1,18 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, FAILURES, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, FAILURES, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { auditFacts } from '#proto/convert/access/audit.ts';
-import { ACCESS, caller as callerConverter } from '#proto/convert/access/caller.ts';
+import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { HttpCall, HttpReply } from '#proto/gen/shoal.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { readAll, readJson } from '#proto/http/body.ts';
 import { answerCall, streamOf } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { ApiHandler, ApiRequest, Reply } from '#proto/http/types.ts';
-import { withVersionAtMost } from '#proto/http/version.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { AuditFacts } from '#proto/types/access/audit.ts';
-import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
 import type { ManagerApiModules } from './manager.ts';
 import { noLeaderError } from './quorum.ts';
 
@@ -87,18 +85,11 @@ async function callLeader(
     try {
       if (client) return await client.call(call, { signal, timeoutMs: CALL_TIMEOUT_MS });
     } catch (error) {
-      if (service === 'MemberControl' && codeOf(error) === 'NOT_IMPLEMENTED') throw leaderWithoutRoles();
       if (!(error instanceof NotLeaderError)) throw unanswered(error);
     }
     await wake.within(RETRY_MS, clock, signal);
   }
   throw noLeaderError();
-}
-
-function leaderWithoutRoles(): ShoalError {
-  return refused(
-    `the leader cannot check roles: an administrator must upgrade all managers to Shoal ${ACCESS.release} or later. Nothing was changed`,
-  );
 }
 
 /** The leader may have stored the change before the connection failed. */
@@ -118,9 +109,7 @@ async function callOf({ method, target, caller, ...request }: ApiRequest): Promi
     if (typeof value === 'string') headers[name] = value;
   }
   const body = await readAll(request.body, LIMITS.httpBodyBytesMax);
-  // A leader of an older release refuses newer API versions. These treat no change of the cluster differently.
-  const accepted = withVersionAtMost(target, API_MINOR_OF_ALL_RELEASES);
-  return { method, target: accepted, headers, body, caller: callerConverter.toWire(caller) };
+  return { method, target, headers, body, caller: callerConverter.toWire(caller) };
 }
 
 function replyOf({ status, headers, body }: HttpReply): Reply {

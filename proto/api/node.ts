@@ -28,7 +28,7 @@ export interface SurveyReply {
   }[];
   readonly Volumes: readonly { readonly Name: string; readonly Driver: string; readonly Options: LabelMap }[];
   readonly Paths: readonly { readonly Path: string; readonly Content: HostPathContent }[];
-  /** The TCP ports on which the node's programs listen, except on loopback. Absent before 0.6.0. */
+  /** The TCP ports on which the node's programs listen, except on loopback. Absent unless asked for. */
   readonly Ports?: readonly number[];
 }
 
@@ -84,7 +84,7 @@ export interface DiskUsage {
   /** The parts and `Free` together: blocks that are reserved for root do not count. */
   readonly Size: number;
   readonly Free: number;
-  /** Each file needs an inode. Absent if the file system has no limit, or the node is older than 0.6.0. */
+  /** Each file needs an inode. Absent if the file system has no limit. */
   readonly Inodes?: { readonly Total: number; readonly Free: number; readonly Low: boolean };
   readonly Parts: Readonly<Record<DiskPart, number>>;
   readonly Largest: readonly DiskItem[];

@@ -208,8 +208,8 @@ export interface RunJson {
   readonly User?: string;
   readonly Dir?: string;
   /**
-   * The container starts when the caller has attached to it, which needs the right `exec`. `optional`: without that right, or
-   * while a node runs 0.4.0, it starts at once and has no input.
+   * The container starts when the caller has attached to it, which needs the right `exec`. `optional`: without that right, it
+   * starts at once and has no input.
    */
   readonly Input?: 'required' | 'optional';
   /** With `Input`. */
@@ -269,11 +269,11 @@ export const SERVICE_ROUTES = {
   'POST /shoal/services/{id}/promote': operation('deploy'),
   /** Spreads the running tasks of a service again. */
   'POST /shoal/services/{id}/rebalance': operation('deploy'),
-  /** Stops the tasks of a service, or the schedule of a cron job. The spec stays. Since 0.6.0. */
+  /** Stops the tasks of a service, or the schedule of a cron job. The spec stays. */
   'POST /shoal/services/{id}/stop': operation<LifecycleOperation>('deploy'),
-  /** Starts a stopped service, and replicas that have crashed. Since 0.6.0. */
+  /** Starts a stopped service, and replicas that have crashed. */
   'POST /shoal/services/{id}/start': operation<LifecycleOperation>('deploy'),
-  /** Replaces the tasks of a service by a rolling update, with the same image. Since 0.6.0. */
+  /** Replaces the tasks of a service by a rolling update, with the same image. */
   'POST /shoal/services/{id}/restart': operation<LifecycleOperation>('deploy'),
   /** Creates a job that runs once like a task of the service. */
   'POST /shoal/services/{id}/run': operation<{

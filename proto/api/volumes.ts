@@ -64,8 +64,8 @@ export interface VolumeView {
   readonly NextBackupAt?: string;
   /** All directories of this name other than the data. */
   readonly Copies: readonly CopyView[];
-  /** The losses of writes that are not acknowledged, the oldest first. Managers of older releases leave it out. */
-  readonly Losses?: readonly LossView[];
+  /** The losses of writes that are not acknowledged, the oldest first. */
+  readonly Losses: readonly LossView[];
   readonly CreatedAt: string;
 }
 
@@ -221,7 +221,7 @@ export const VOLUME_ROUTES = {
   'GET /shoal/volumes/{name}': operation<{ reply: VolumeView }>('view'),
   /** Lists the backups of a volume in its repository, the oldest first; for a removed volume, in the swarm's. */
   'GET /shoal/volumes/{name}/backups': operation<{ reply: readonly BackupView[] }>('view'),
-  /** Lists the files that deployments have written to the volume of a project's directory. Status 501 if its node is too old. */
+  /** Lists the files that deployments have written to the volume of a project's directory. */
   'GET /shoal/volumes/{name}/sent-files': operation<{ reply: SentFiles }>('deploy'),
   /** Adds the files that other nodes have under a volume's name to its directory, and sets their directories aside. */
   'POST /shoal/volumes/{name}/merge': operation<{ reply: MergedView }>('administer'),

@@ -23,13 +23,6 @@ export function splitVersion(path: string): { path: string; version: ApiVersion 
   return { path: rest as string, version };
 }
 
-/** Lowers the version prefix of a path with query to 1.`minorMax`. A target without a prefix is returned unchanged. */
-export function withVersionAtMost(target: string, minorMax: number): string {
-  return target.replace(PREFIX, (whole, major: string, minor: string, rest: string) =>
-    Number(minor) > minorMax ? `/v${major}.${minorMax}${rest}` : whole,
-  );
-}
-
 const COMPOSE_1 = /^docker-compose\/1\./;
 /** Newest API version whose responses docker-compose 1.x can read. */
 const COMPOSE_1_MINOR_MAX = 44;

@@ -1,12 +1,10 @@
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { AuditView } from '#proto/api/observing.ts';
-import { ShoalError } from '#proto/base/errors.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import { gapsOf } from '#proto/text/audit.ts';
 import { AUDIT_RESULTS } from '#proto/types/access/audit.ts';
 import { clientFor } from '../context.ts';
-import { isUnknownRoute } from '../engine-client.ts';
 import { printList } from '../list.ts';
 import { unixSecondsOf } from '../logs/log-stream.ts';
 import { withProgress } from '../progress/waiting.ts';
@@ -31,7 +29,7 @@ export function auditCommand(): Command {
     .action(async ({ json, quiet, ...query }: { json: boolean; quiet: boolean }, command: Command) => {
       const view = await withProgress(
         'asking the managers',
-        callApi(clientFor(command), 'GET /shoal/audit', { query }).catch(explain),
+        callApi(clientFor(command), 'GET /shoal/audit', { query }),
       );
       if (json) for (const record of view.Records) console.log(asciiJson(record));
       else {
@@ -41,15 +39,6 @@ export function auditCommand(): Command {
       for (const line of remarksOf(view)) console.error(harmless(line));
       if (view.Unanswered.length > 0) process.exitCode = 1;
     });
-}
-
-function explain(cause: unknown): never {
-  if (!isUnknownRoute(cause)) throw cause;
-  throw new ShoalError(
-    'NOT_IMPLEMENTED',
-    'this daemon keeps no audit records: that needs Shoal 0.4.0 or later',
-    { cause },
-  );
 }
 
 function rowOf(record: AuditView['Records'][number]): string[] {

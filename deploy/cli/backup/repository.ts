@@ -4,7 +4,7 @@ import type { RepositoryJson, RestoredManagersView } from '#proto/api/managers.t
 import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { askLine } from '../confirm.ts';
-import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { withProgress } from '../progress/waiting.ts';
 
 /* The managers' backups in a repository. */
@@ -46,10 +46,7 @@ export async function chooseLine(client: EngineClient, body: RepositoryJson): Pr
   const lines = await withProgress(
     'reading the repository',
     callApi(client, 'POST /shoal/managers-backup/lines', { body }),
-  ).catch((error: unknown) => {
-    if (!isUnknownRoute(error)) throw error;
-    return [];
-  });
+  );
   const isChain = lines.some(({ Continued }) => Continued);
   if (lines.length < 2 || !(isChain || process.stdin.isTTY)) return undefined;
   console.log(

@@ -3,7 +3,7 @@ import { callApi } from '#proto/api/client.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { confirm, yesOption } from '../confirm.ts';
 import { clientFor } from '../context.ts';
-import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import type { EngineClient } from '../engine-client.ts';
 
 /* What follows a restore or recovery of the managers. */
 
@@ -27,10 +27,7 @@ export function addRestoredCommands(swarm: Command): void {
 }
 
 export async function printSuspended(client: EngineClient): Promise<void> {
-  const { Suspended, Cancelled } = await callApi(client, 'GET /shoal/suspended').catch((error: unknown) => {
-    if (!isUnknownRoute(error)) throw error;
-    return { Suspended: [], Cancelled: [] };
-  });
+  const { Suspended, Cancelled } = await callApi(client, 'GET /shoal/suspended');
   for (const what of Cancelled) console.log(`Cancelled: ${what}.`);
   for (const what of Suspended) console.log(`Suspended: ${what}.`);
   if (Suspended.length > 0) console.log('If all that is still wanted: "shoal swarm resume".');

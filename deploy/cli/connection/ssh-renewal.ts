@@ -4,7 +4,7 @@ import { ApiError, callApi } from '#proto/api/client.ts';
 import { messageOf, refused } from '#proto/base/errors.ts';
 import { hostAndPort } from '#proto/http/hosts.ts';
 import { endpointOf, readLogin } from '../endpoint.ts';
-import { EngineClient, isUnknownRoute } from '../engine-client.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { parseSshTarget, type SshTarget, sshAddressOf } from '../ssh/ssh.ts';
 import { writeCertificate } from './docker-context.ts';
 import { openDaemon, type SshDaemon } from './ssh-daemon.ts';
@@ -54,42 +54,16 @@ export function renewalTargets(addresses: readonly string[], answering: string):
 
 async function renewAt({ target, client }: SshDaemon, context: string, key: string): Promise<LoginView> {
   const signal = AbortSignal.timeout(ANSWER_MS_MAX);
-  const { host, tls } = endpointOf(context);
+  const { tls } = endpointOf(context);
   const { Authority } = await callApi(client, 'GET /shoal/access/port', { signal });
   if (!Authority || !new X509Certificate(tls?.cert ?? '').verify(new X509Certificate(Authority).publicKey))
     throw refused(`${target.host} now belongs to another cluster`);
   const PublicKey = createPublicKey(key).export({ type: 'spki', format: 'pem' }).toString();
-  const extended = await extendLogin(client, readLogin(context)?.ShoalCredential ?? '', PublicKey);
-  if (extended !== undefined) return extended;
-  // Such a leader forgets expired logins like revoked ones, so only a valid one gets a successor.
-  const port = new EngineClient(host, undefined, tls);
-  const { Name, Project } = await callApi(port, 'GET /shoal/access/whoami', { signal });
-  const { Code } = await callApi(client, 'POST /shoal/access/users/{name}/invite', {
-    name: Name,
-    body: {},
-    signal,
-  });
-  return await callApi(port, 'POST /shoal/access/login', {
-    body: { Invitation: Code, PublicKey, Project },
-    signal,
-  });
+  return await extendLogin(client, readLogin(context)?.ShoalCredential ?? '', PublicKey);
 }
 
-/** Returns undefined if the leader's release cannot extend logins. */
-export async function extendLogin(
-  client: EngineClient,
-  id: string,
-  PublicKey: string,
-): Promise<LoginView | undefined> {
+/** Returns a new certificate for the login with this credential. */
+export function extendLogin(client: EngineClient, id: string, PublicKey: string): Promise<LoginView> {
   const signal = AbortSignal.timeout(ANSWER_MS_MAX);
-  try {
-    return await callApi(client, 'POST /shoal/access/credentials/{id}/renew', {
-      id,
-      body: { PublicKey },
-      signal,
-    });
-  } catch (error) {
-    if (isUnknownRoute(error)) return undefined;
-    throw error;
-  }
+  return callApi(client, 'POST /shoal/access/credentials/{id}/renew', { id, body: { PublicKey }, signal });
 }

@@ -1,28 +1,22 @@
-import { callApi, type Transport } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
 import type { DnsView } from '#proto/api/dns.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused } from '#proto/base/errors.ts';
 import type { EngineClient } from '../engine-client.ts';
-import { unlessNotFound } from '../progress/retry.ts';
 import { NO_DEADLINE, waitUntil } from '../progress/wait.ts';
 
 const POLL_MS = 1_000;
 /** The time for the provider or the hook. A TTL has a known end, and is waited for however long it is. */
 const CHANGE_MS_MAX = 2 * MINUTE_MS;
 
-/** Returns undefined for a manager of a release without DNS. */
-export function readDns(client: Transport): Promise<DnsView | undefined> {
-  return unlessNotFound(callApi(client, 'GET /shoal/dns'));
-}
-
 /** Waits until DNS sends no more visitors to a drained node. Returns the names from which Shoal cannot remove its address. */
 export async function awaitLeftDns(client: EngineClient, nodeId: string): Promise<string[]> {
   return await waitUntil<string[]>(
     { see: 'shoal dns status', deadlineMs: NO_DEADLINE, pollMs: POLL_MS },
     async ({ reader, waitedMs }) => {
-      const dns = await readDns(reader(client));
-      const node = dns?.Nodes.find(({ ID }) => ID === nodeId);
-      if (dns === undefined || node === undefined) return { result: [] };
+      const dns = await callApi(reader(client), 'GET /shoal/dns');
+      const node = dns.Nodes.find(({ ID }) => ID === nodeId);
+      if (node === undefined) return { result: [] };
       if (node.Waiting === undefined) return { result: namesLeadingTo(dns, node.Addresses) };
       const isHeld = [...dns.Names, dns.Hook].some(
         (name) =>

@@ -94,10 +94,6 @@ export async function allowPorts(
 
 /** Plain rules are loaded from a file that Shoal does not know, so the daemon adds its own after each boot and reload. */
 async function allowByDaemon(server: Server, ports: readonly string[]): Promise<void> {
-  if (!(await server.run('shoald --help')).includes('--allowed-port'))
-    return console.error(
-      `Warning: ${server.name}: the package is too old to change its firewall: allow ${ports.join(' ')} yourself`,
-    );
   const text = await server.run('cat /etc/shoal/daemon.json');
   const settings = JSON.parse(text || '{}') as { readonly 'allowed-ports'?: readonly string[] };
   const allowed = [...new Set([...(settings['allowed-ports'] ?? []), ...ports])];

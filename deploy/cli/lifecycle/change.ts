@@ -5,7 +5,6 @@ import { refused, ShoalError } from '#proto/base/errors.ts';
 import { stackOf } from '#proto/types/stacks.ts';
 import { planHeading } from '../cluster-name.ts';
 import { confirm } from '../confirm.ts';
-import { isUnknownRoute } from '../engine-client.ts';
 import { withRetries } from '../progress/retry.ts';
 import { followProgress } from '../progress/service.ts';
 import { harmless } from '../terminal.ts';
@@ -97,12 +96,7 @@ async function send(
   for (const service of services) {
     const args = { id: service.ID, query: { 'dry-run': dryRun, force } };
     const request = (): Promise<LifecycleView> => callApi(client, `POST /shoal/services/{id}/${verb}`, args);
-    const view = await withRetries(request, { patienceMs: OUTAGE_MS_MAX }).catch((cause: unknown) => {
-      if (!isUnknownRoute(cause)) throw cause;
-      const instead = verb === 'restart' ? 'shoal service update --force' : 'shoal scale';
-      const text = `the managers cannot ${verb} services: upgrade them to 0.6.0, or use "${instead}"`;
-      throw new ShoalError('NOT_IMPLEMENTED', text, { cause });
-    });
+    const view = await withRetries(request, { patienceMs: OUTAGE_MS_MAX });
     steps.push({ ...view, service });
   }
   return steps;

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { ApiError, callApi } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
@@ -89,11 +89,9 @@ interface CreateOpts {
 /** Prints how requests reach a service. Throws the daemon's error if the service does not exist. */
 async function printPaths(client: EngineClient, name: string, asJson: boolean): Promise<void> {
   const paths = servicePaths(await factsOf(client, name));
-  const Routes = await callApi(client, 'GET /shoal/routes', { query: { service: name } }).catch(
-    undefinedIfUnknown,
-  );
+  const Routes = await callApi(client, 'GET /shoal/routes', { query: { service: name } });
   if (asJson) return printJson({ ...paths, Routes });
-  if (Routes?.length) {
+  if (Routes.length > 0) {
     printTable(HEADINGS, rowsOf(Routes, Date.now()));
     console.log('');
   }
@@ -129,12 +127,7 @@ async function factsOf(client: EngineClient, name: string): Promise<PathFacts> {
     callApi(client, 'GET /nodes'),
     callApi(client, 'GET /networks'),
     callApi(client, 'GET /info'),
-    callApi(client, 'GET /shoal/services/{id}/connections', { id: service.ID }).catch(undefinedIfUnknown),
+    callApi(client, 'GET /shoal/services/{id}/connections', { id: service.ID }),
   ]);
   return { service, tasks, nodes, networks, answeredBy: info.Name, connections };
-}
-
-function undefinedIfUnknown(error: unknown): undefined {
-  if (error instanceof ApiError && error.status === 404) return undefined;
-  throw error;
 }

@@ -11,8 +11,7 @@ export interface PathFacts {
   readonly networks: readonly Pick<NetworkJson, 'Id' | 'Name'>[];
   /** Hostname of the node that answers. */
   readonly answeredBy: string;
-  /** Undefined if the node's release does not count connections. */
-  readonly connections: readonly ConnectionsView[] | undefined;
+  readonly connections: readonly ConnectionsView[];
 }
 
 /** How requests reach a service: the output of `shoal network inspect --paths SERVICE --json`. */
@@ -72,7 +71,7 @@ export function servicePaths(facts: PathFacts): ServicePaths {
 function endpointPath(facts: PathFacts, task: PathFacts['tasks'][number]): EndpointPath {
   const { service, nodes, connections } = facts;
   const node = nodes.find(({ ID }) => ID === task.NodeID);
-  const known = connections?.find(({ TaskID }) => TaskID === task.ID);
+  const known = connections.find(({ TaskID }) => TaskID === task.ID);
   return {
     TaskID: task.ID,
     Name: `${service.Spec.Name}.${task.Slot || task.NodeID}`,

@@ -1,8 +1,7 @@
 import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { RolloutView } from '#proto/api/services.ts';
-import { refused, ShoalError } from '#proto/base/errors.ts';
-import { isUnknownRoute } from '../engine-client.ts';
+import { refused, type ShoalError } from '#proto/base/errors.ts';
 import { harmless } from '../terminal.ts';
 import { retryingReader } from './retry.ts';
 import { volumeStatusOf } from './volume-status.ts';
@@ -107,15 +106,8 @@ async function awaitVerdict(
   });
 }
 
-async function readRollout(client: Client, id: string, query: Record<string, string>): Promise<RolloutView> {
-  try {
-    return await callApi(client, 'GET /shoal/services/{id}/rollout', { id, query });
-  } catch (error) {
-    if (!isUnknownRoute(error)) throw error;
-    const text =
-      'the change is stored, but this manager cannot tell whether it runs: upgrade it to 0.5.0, or use --detach';
-    throw new ShoalError('NOT_IMPLEMENTED', text, { cause: error });
-  }
+function readRollout(client: Client, id: string, query: Record<string, string>): Promise<RolloutView> {
+  return callApi(client, 'GET /shoal/services/{id}/rollout', { id, query });
 }
 
 /** For example `service web: updating, 2 of 3 tasks run`. */

@@ -7,7 +7,7 @@ import { unlessNotFound } from './retry.ts';
 /** Returns a line for each volume of these services that has an operation or is lost. */
 export async function volumeStatusOf(client: Transport, ids: readonly string[]): Promise<string[]> {
   if (ids.length === 0) return [];
-  return (await readKnownVolumes(client))
+  return (await readVolumes(client))
     .filter(({ Users }) => Users.some(({ ServiceID, Bound }) => Bound && ids.includes(ServiceID)))
     .flatMap((volume) => statusText(volume) ?? []);
 }

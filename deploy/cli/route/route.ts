@@ -1,10 +1,8 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
-import type { RouteView } from '#proto/api/ingress.ts';
-import { ShoalError } from '#proto/base/errors.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import { clientFor } from '../context.ts';
-import { apiLines, type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { apiLines } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import type { RangeOpts } from '../logs/log-stream.ts';
 import { addRangeOptions, printLog, withReasonOfEnd } from '../logs/log-stream.ts';
@@ -35,9 +33,8 @@ export function routeCommand(): Command {
 }
 
 async function list({ service, stack, ...opts }: RouteOpts, command: Command): Promise<void> {
-  const routes = await fetchRoutes(clientFor(command), {
-    ...(service && { service }),
-    ...(stack && { stack }),
+  const routes = await callApi(clientFor(command), 'GET /shoal/routes', {
+    query: { ...(service && { service }), ...(stack && { stack }) },
   });
   printList(opts, rowsOf(routes, Date.now()), {
     headings: HEADINGS,
@@ -54,22 +51,10 @@ async function inspect(
   { pretty }: { readonly pretty: boolean },
   command: Command,
 ): Promise<void> {
-  const all = await fetchRoutes(clientFor(command), {});
+  const all = await callApi(clientFor(command), 'GET /shoal/routes');
   const routes = [...new Set(refs.flatMap((ref) => chosenRoutes(all, ref)))];
   if (pretty) console.log(routes.map((route) => detailLines(route).join('\n')).join('\n\n'));
   else printJson(routes);
-}
-
-async function fetchRoutes(client: EngineClient, query: Record<string, string>): Promise<RouteView[]> {
-  try {
-    return await callApi(client, 'GET /shoal/routes', { query });
-  } catch (cause) {
-    if (isUnknownRoute(cause))
-      throw new ShoalError('NOT_IMPLEMENTED', 'routes need Shoal 0.4.0 or later: upgrade the daemon', {
-        cause,
-      });
-    throw cause;
-  }
 }
 
 /** `shoal route logs`. */

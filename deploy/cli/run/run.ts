@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
 import { Command, type CommanderError } from 'commander';
-import { callApi, type Loose, type ReplyOf } from '#proto/api/client.ts';
+import { callApi, type Loose } from '#proto/api/client.ts';
 import type { RunJson } from '#proto/api/services.ts';
-import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { clientFor, collectValues } from '../context.ts';
-import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { parseVariable } from '../option-values.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
@@ -99,13 +99,15 @@ async function run(
   interactive: boolean,
 ): Promise<number> {
   const interrupted = untilInterrupted();
-  const { ID, AwaitsAttach } = await start(client, service, body);
+  const { ID, AwaitsAttach, Warnings } = await callApi(client, 'POST /shoal/services/{id}/run', {
+    id: service,
+    body,
+  });
+  for (const warning of Warnings ?? []) console.error(`WARNING: ${warning}`);
   const task = new OneOffTask(client, ID);
   try {
     if (AwaitsAttach)
       return await Promise.race([task.follow({ Tty: body.Tty === true, interactive }), interrupted]);
-    if (body.Input === 'required')
-      throw refused('input and a terminal need Shoal 0.5.0 or later on the managers');
     return await Promise.race([
       task.follow(),
       interrupted,
@@ -137,27 +139,4 @@ async function untilInput(): Promise<never> {
   throw refused(
     'the command was stopped, because its input cannot be passed on: -i names the reason, and --no-interactive drops the input',
   );
-}
-
-/** Creates the job. */
-async function start(
-  client: EngineClient,
-  service: string,
-  body: Loose<RunJson>,
-): Promise<ReplyOf<'POST /shoal/services/{id}/run'>> {
-  try {
-    const reply = await callApi(client, 'POST /shoal/services/{id}/run', { id: service, body });
-    for (const warning of reply.Warnings ?? []) console.error(`WARNING: ${warning}`);
-    return reply;
-  } catch (error) {
-    if (isUnknownRoute(error))
-      throw new ShoalError(
-        'NOT_IMPLEMENTED',
-        'shoal run needs Shoal 0.4.0 or later on the managers: upgrade them first',
-        {
-          cause: error,
-        },
-      );
-    throw error;
-  }
 }

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { ApiError, callApi } from '#proto/api/client.ts';
 import type { ScalingView, ServiceLoadView, TaskLoadView } from '#proto/api/services.ts';
 import { clientFor } from '../context.ts';
-import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { addList, printList } from '../list.ts';
 import { addChartOptions, asksForChart, type ChartOpts, printChart } from '../load/chart.ts';
 import { humanSize } from '../output.ts';
@@ -39,7 +39,7 @@ async function readLoad(client: EngineClient, name: string): Promise<ServiceLoad
   try {
     return await callApi(client, 'GET /shoal/services/{id}/load', { id: name });
   } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404 || isUnknownRoute(error)) throw error;
+    if (!(error instanceof ApiError) || error.status !== 404) throw error;
     throw new ApiError(error.status, `${error.message}. ${pastHint(name)}`);
   }
 }

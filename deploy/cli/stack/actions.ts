@@ -4,7 +4,6 @@ import type { DeploymentStatusView, DeploymentView, StackView } from '#proto/api
 import { ShoalError } from '#proto/base/errors.ts';
 import { expiryText, humanAge } from '#proto/text/age.ts';
 import { clientFor } from '../context.ts';
-import { isUnknownRoute } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { type ListOpts, printList } from '../list.ts';
 import { printJson, printTable } from '../output.ts';
@@ -13,7 +12,7 @@ import { harmless, Terminal } from '../terminal.ts';
 import { targetOf } from './arguments.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
-import { StackClient, tooOld } from './stack-client.ts';
+import { StackClient } from './stack-client.ts';
 import { noteOf, outcomeLines, serviceRow, warningLines } from './status-text.ts';
 import { EXIT, exitWith, type WatchModules, watchDeployment, watchModules, withLog } from './watch.ts';
 
@@ -25,9 +24,7 @@ interface Opts {
 }
 
 export async function listStacks(opts: ListOpts, command: Command): Promise<void> {
-  const stacks = await callApi(clientFor(command), 'GET /shoal/stacks').catch((error: unknown) => {
-    throw isUnknownRoute(error) ? tooOld() : error;
-  });
+  const stacks = await callApi(clientFor(command), 'GET /shoal/stacks');
   const hasEnds = stacks.some(({ ExpiresAt, Removing }) => ExpiresAt ?? Removing);
   printList(opts, stacks, {
     headings: [

@@ -14,10 +14,7 @@ import { dependenciesOf, judgeDependencies, notesOnOthers, partOf } from './only
 import { unfinishedServices } from './other-deployments.ts';
 import { StackClient } from './stack-client.ts';
 
-/**
- * Applies `--only`. The request has no spec of another service, so it cannot undo what a colleague deploys meanwhile. It needs
- * only `KeepOthers`, which every release with deployments obeys.
- */
+/** Applies `--only`. The request has no spec of another service, so it cannot undo what a colleague deploys meanwhile. */
 export async function withChosenServices(run: Run): Promise<Run> {
   const { loaded, opts } = run;
   if (opts.only === undefined || loaded.problems.length > 0) return run;

@@ -1,13 +1,11 @@
 import type { DeploymentRequest, StackPlanView } from '#proto/api/stacks.ts';
-import { refused } from '#proto/base/errors.ts';
 import { asWarning } from '#proto/text/plans/notices.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { type Preview, previewImagePrefixOf } from '#proto/types/previews.ts';
-import { checkPoliciesObeyed, policiesFor } from './build/pulls.ts';
+import { policiesFor } from './build/pulls.ts';
 import { buildFor, imageOf } from './build/run-builds.ts';
 import type { Run } from './deploy-run.ts';
 import { gitCommitOf } from './git-commit.ts';
-import { tooOldForExpiry } from './preview.ts';
 import { credentialsFor } from './registry-credentials.ts';
 import type { StackClient } from './stack-client.ts';
 
@@ -24,18 +22,8 @@ export async function prefixOf(stack: StackClient, preview: Preview | undefined)
   return preview ? previewImagePrefixOf(stack.name, prefix) : prefix;
 }
 
-export async function planOf(
-  { stack, loaded, opts, notices }: Run,
-  request: DeploymentRequest,
-): Promise<StackPlanView> {
-  const plan = await stack.plan(request);
-  if (request.Expires && plan.Expires === undefined && plan.Problems.length === 0) throw tooOldForExpiry();
-  if (request.Backup && !request.Preview && plan.Backups === undefined && plan.Problems.length === 0)
-    throw refused(
-      '--backup needs Shoal 0.6.0 on all managers: upgrade them, or run "shoal volume backup" first',
-    );
-  notices.add(checkPoliciesObeyed(request, plan, opts));
-  return loaded.decrypted.hideInPlan(plan);
+export async function planOf({ stack, loaded }: Run, request: DeploymentRequest): Promise<StackPlanView> {
+  return loaded.decrypted.hideInPlan(await stack.plan(request));
 }
 
 export async function requestOf(run: Run): Promise<DeploymentRequest> {

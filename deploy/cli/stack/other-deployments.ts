@@ -1,23 +1,15 @@
-import { ApiError } from '#proto/api/client.ts';
 import type { DeploymentView, StackBaseline } from '#proto/api/stacks.ts';
 import { refused } from '#proto/base/errors.ts';
 import { confirm, isAttended, type Target } from '../confirm.ts';
+import { unlessNotFound } from '../progress/retry.ts';
 import type { StackClient } from './stack-client.ts';
 
 /* Finds out what colleagues and CI jobs deploy while a command runs. */
 
-/** Returns the baseline of a command that started `elapsedMs` ago; undefined if the leader is older than 0.6.0. */
-export async function readBaseline(
-  stack: StackClient,
-  elapsedMs: number,
-): Promise<StackBaseline | undefined> {
-  try {
-    const baseline = await stack.ask('GET /shoal/stacks/{name}/baseline', {});
-    return { ...baseline, StartedAt: baseline.StartedAt - Math.floor(elapsedMs) };
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 501) return undefined;
-    throw error;
-  }
+/** Returns the baseline of a command that started `elapsedMs` ago. */
+export async function readBaseline(stack: StackClient, elapsedMs: number): Promise<StackBaseline> {
+  const baseline = await stack.ask('GET /shoal/stacks/{name}/baseline', {});
+  return { ...baseline, StartedAt: baseline.StartedAt - Math.floor(elapsedMs) };
 }
 
 /** Returns a function that names the deployments that users have made since this call. */
@@ -55,7 +47,9 @@ export async function askAboutPlan(stack: StackClient, ask: () => Promise<boolea
 export async function unfinishedServices(stack: StackClient): Promise<string[]> {
   const open = (await historyOf(stack)).filter(({ Result }) => Result === undefined);
   // A change of a single service is in the history, but has no status.
-  const all = await Promise.all(open.map(({ Deployment }) => orMissing(stack.status(Deployment, undefined))));
+  const all = await Promise.all(
+    open.map(({ Deployment }) => unlessNotFound(stack.status(Deployment, undefined))),
+  );
   return all
     .flatMap((status) => status?.Services ?? [])
     .filter(({ Step }) => Step !== 'done' && Step !== 'unchanged')
@@ -63,14 +57,5 @@ export async function unfinishedServices(stack: StackClient): Promise<string[]> 
 }
 
 async function historyOf(stack: StackClient): Promise<readonly DeploymentView[]> {
-  return (await orMissing(stack.ask('GET /shoal/stacks/{name}/deployments', {}))) ?? [];
-}
-
-async function orMissing<T>(reply: Promise<T>): Promise<T | undefined> {
-  try {
-    return await reply;
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return undefined;
-    throw error;
-  }
+  return (await unlessNotFound(stack.ask('GET /shoal/stacks/{name}/deployments', {}))) ?? [];
 }

@@ -1,5 +1,5 @@
-import { ApiError, type Transport } from '#proto/api/client.ts';
-import { invalid, refused, type ShoalError } from '#proto/base/errors.ts';
+import type { Transport } from '#proto/api/client.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type Preview, previewStackOf } from '#proto/types/previews.ts';
 import { checkStackName } from '#proto/types/stacks.ts';
 import { type PreviewPlace, projectNameOf } from '../compose/project-files.ts';
@@ -22,17 +22,6 @@ export function previewOf(
 /** Asks the managers where a preview's hosts go. */
 export async function placeOf(preview: Preview, client: Transport): Promise<PreviewPlace> {
   const stack = new StackClient(previewStackOf(preview), client);
-  const { Project, Domain, HttpsPort } = await stack
-    .ask('GET /shoal/stacks/{name}/preview', {})
-    .catch(needsExpiry);
+  const { Project, Domain, HttpsPort } = await stack.ask('GET /shoal/stacks/{name}/preview', {});
   return { ...preview, project: Project, domain: Domain, httpsPort: HttpsPort };
-}
-
-/** Throws the error, or the release that is needed if the managers lack the route. */
-export function needsExpiry(error: unknown): never {
-  throw error instanceof ApiError && error.status === 501 ? tooOldForExpiry() : error;
-}
-
-export function tooOldForExpiry(): ShoalError {
-  return refused('previews, --expires and "shoal stack rm" need Shoal 0.5.0 or later on all managers');
 }

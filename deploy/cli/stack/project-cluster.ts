@@ -24,9 +24,6 @@ export async function checkCluster(
     [
       `${name} belongs to cluster ${wanted.join(' or ')} (${CLUSTER_KEY}), but this is cluster ${await clusterName(client)}. Nothing was changed.`,
       await contextAdvice(wanted),
-      ...(found === undefined
-        ? [`This manager cannot tell its cluster: ${CLUSTER_KEY} needs Shoal 0.6.0.`]
-        : []),
       ...(found && !found.Name
         ? [`If this is the right cluster, name it: shoal swarm update --name ${wanted[0]}`]
         : []),

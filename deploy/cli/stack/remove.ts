@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { ApiError, callApi, type Transport } from '#proto/api/client.ts';
+import { callApi, type Transport } from '#proto/api/client.ts';
 import type { StackRemovalView } from '#proto/api/stacks.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import { removalLines } from '#proto/text/plans/stack-plan-lines.ts';
@@ -12,7 +12,7 @@ import { unlessNotFound } from '../progress/retry.ts';
 import { DONE, waitUntil } from '../progress/wait.ts';
 import { outputFor } from '../terminal.ts';
 import { requireManager } from './manager-check.ts';
-import { needsExpiry, previewOf } from './preview.ts';
+import { previewOf } from './preview.ts';
 import { namedStackOf, stackFor } from './project-stack.ts';
 import { StackClient } from './stack-client.ts';
 
@@ -44,7 +44,7 @@ export async function removeStack(
   const stack = new StackClient(name, client);
   const out = outputFor(opts);
   const query = { volumes: opts.volumes || preview !== undefined };
-  const plan = await planOf(stack, query);
+  const plan = await unlessNotFound(stack.ask('GET /shoal/stacks/{name}/removal', { query }));
   if (plan === undefined && preview === undefined)
     throw new ShoalError('NOT_FOUND', `stack ${name} not found: see "shoal stack ls"`);
   if (opts.json) printJson({ Stack: name, Objects: [], Kept: [], ...plan });
@@ -59,20 +59,9 @@ export async function removeStack(
   if (!(await confirm(client, ...questionOf(name, plan, isNamed), opts)))
     throw refused('Nothing was removed');
   // A repeated request finds nothing if the first has been carried out.
-  await stack.ask('DELETE /shoal/stacks/{name}', { query }).catch((error: unknown) => maybeGone(error));
+  await unlessNotFound(stack.ask('DELETE /shoal/stacks/{name}', { query }));
   await awaitEnd(client, name);
   out.print([`${name} is removed.`]);
-}
-
-function planOf(
-  stack: StackClient,
-  query: { readonly volumes?: boolean },
-): Promise<StackRemovalView | undefined> {
-  return stack.ask('GET /shoal/stacks/{name}/removal', { query }).catch(maybeGone);
-}
-
-function maybeGone(error: unknown): undefined {
-  return error instanceof ApiError && error.status === 404 ? undefined : needsExpiry(error);
 }
 
 /** A script needs --yes to delete data that is no preview's, and if it names no stack: its argument may be an unset variable. */

@@ -1,6 +1,5 @@
 import type { Transport } from '#proto/api/client.ts';
 import {
-  ApiError,
   type ArgList,
   type Args,
   callApi,
@@ -11,7 +10,6 @@ import {
 import type { DeploymentRequest, DeploymentStatusView, StackPlanView } from '#proto/api/stacks.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { isUnknownRoute } from '../engine-client.ts';
 import { isRefusal, type RetryClock, withRetries } from '../progress/retry.ts';
 
 /** A change was sent, and no answer tells whether the managers have stored it. */
@@ -129,18 +127,11 @@ export class StackClient {
             cause: error,
           },
         );
-      throw isUnknownRoute(error) ? tooOld() : error;
+      throw error;
     }
   }
 }
 
 function isUnsent(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall === 'connect';
-}
-
-export function tooOld(): ApiError {
-  return new ApiError(
-    501,
-    'this command needs Shoal 0.4.0 or later on all managers; until then, use "docker stack deploy"',
-  );
 }

@@ -16,7 +16,6 @@ import { awaitNothingMissing } from '../progress/polling.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { refuseFormerEncryption } from './encrypted-networks.ts';
 import { nodeOf, readUpgradeFacts } from './facts.ts';
-import { setFailoverHold } from './failover-hold.ts';
 import { upgradeNode } from './node-step.ts';
 import { BACKUP, planUpgrade, type UpgradeNode, whyNoUpgrade } from './plan.ts';
 
@@ -48,7 +47,7 @@ const BACK_UP = `
   cat | shoal swarm backup --passphrase-file /dev/stdin "$file" >/dev/null
   echo "$file"`;
 
-/** `shoal upgrade apply`. Its state is the versions of the nodes and the hold on failovers, so a second run continues. */
+/** `shoal upgrade apply`. Its state is the versions of the nodes, so a second run continues. */
 export async function applyUpgrade(
   names: readonly string[],
   opts: ApplyOpts,
@@ -122,7 +121,6 @@ async function upgradeAll(
 
 /** Also completes a run that was killed during its last node. */
 async function finish(client: EngineClient, given: readonly Reached[]): Promise<void> {
-  await setFailoverHold(client, false);
   for (const { facts, server } of given)
     if (facts.member) await rememberSsh(client, facts.member.nodeId, server.name);
 }

@@ -15,10 +15,8 @@ import {
   restartDaemon,
 } from '../fleet/install.ts';
 import { awaitNothingMissing } from '../progress/polling.ts';
-import { readKnownVolumes } from '../progress/volume-status.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { nodeOf } from './facts.ts';
-import { setFailoverHold, volumesAtRisk } from './failover-hold.ts';
 import { mayReturn, type UpgradeNode } from './plan.ts';
 
 type Step = UpgradeNode & { readonly server: Server; readonly facts: HostFacts };
@@ -43,7 +41,6 @@ export async function upgradeNode(step: Step, { path, target, managers }: StepOp
   // After a client that was killed, the new package may be installed already.
   if (facts.installed === release)
     await withProgress(`${name}: keeping the former package`, keepInstalled(server));
-  await setFailoverHold(client, volumesAtRisk(step, await readKnownVolumes(client)).length > 0);
   try {
     await withProgress(`${name}: installing ${target}`, aptInstall(server, [path]));
     await withProgress(`${name}: starting the daemon`, startRelease(server, target));
@@ -58,7 +55,6 @@ export async function upgradeNode(step: Step, { path, target, managers }: StepOp
       { cause: error },
     );
   }
-  await setFailoverHold(client, false);
 }
 
 /** The package restarts only a daemon that was running, and none if it is installed already. */
@@ -123,6 +119,5 @@ async function putBack(step: Step, target: string, manager: EngineClient): Promi
     return `It keeps ${target}: the cluster may have stored what ${release} cannot read. See "journalctl -u shoal" there.`;
   await withProgress(`${name}: putting ${release} back`, installFormer(server));
   await awaitRelease(step, release, manager);
-  await setFailoverHold(manager, false);
   return `It runs ${release} again.`;
 }

@@ -3,7 +3,7 @@ import type { OperationView, VolumeView } from '#proto/api/volumes.ts';
 import { refused } from '#proto/base/errors.ts';
 import { isLost } from '#proto/text/volumes.ts';
 import { patient } from '../progress/retry.ts';
-import { readKnownVolumes } from '../progress/volume-status.ts';
+import { readVolumes } from '../progress/volume-status.ts';
 import { NO_DEADLINE, waitUntil } from '../progress/wait.ts';
 import { statusText } from '../volume-text.ts';
 import { POLL_MS } from './follow.ts';
@@ -21,7 +21,7 @@ const TRANSFERS: readonly OperationView['Kind'][] = ['move', 'restore', 'reset']
 
 /** Returns the volumes whose data is on a node. */
 export async function volumesOn(client: Client, nodeId: string): Promise<VolumeView[]> {
-  return (await readKnownVolumes(client)).filter(({ NodeID }) => NodeID === nodeId);
+  return (await readVolumes(client)).filter(({ NodeID }) => NodeID === nodeId);
 }
 
 /**
@@ -64,7 +64,7 @@ async function waitForMoves(client: Client, drain: DrainWatch): Promise<VolumeVi
   return await waitUntil(
     { see: 'shoal volume ls', deadlineMs: NO_DEADLINE, pollMs: POLL_MS },
     async ({ reader }) => {
-      const all = await readKnownVolumes(reader(client));
+      const all = await readVolumes(reader(client));
       const volumes = all.filter((volume) => drain.concerns(volume));
       const awaited = volumes.filter((volume) => drain.isAwaited(volume));
       const active = awaited.filter(({ Operation }) => Operation !== undefined);

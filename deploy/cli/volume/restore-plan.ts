@@ -1,15 +1,12 @@
 import { callApi } from '#proto/api/client.ts';
 import type { PlannedRestore, RestorePlan, RestoreWish } from '#proto/api/restores.ts';
 import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
-import { refused, ShoalError } from '#proto/base/errors.ts';
 import { isLost, liveWarning } from '#proto/text/volumes.ts';
-import { isOlderEngine } from '#proto/types/version.ts';
-import { RESTORES } from '#proto/types/volumes/rules.ts';
 import { unlessNotFound } from '../progress/retry.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { ageOf } from '../volume-text.ts';
 import type { Client } from './requests.ts';
-import { readBackups, readVolume } from './requests.ts';
+import { readVolume } from './requests.ts';
 
 /* Asks for the plan of a restore, and prints it. */
 
@@ -26,7 +23,10 @@ const ORIGINS: Readonly<Record<BackupView['Origin'], string>> = {
 };
 
 export async function showPlan(client: Client, wish: RestoreWish, opts: PlanOpts): Promise<RestorePlan> {
-  const plan = await readPlan(client, wish);
+  const plan = await withProgress(
+    'reading the backups',
+    callApi(client, 'POST /shoal/restores/plan', { body: wish }),
+  );
   for (const planned of plan.Volumes) {
     console.log(sourceText(planned));
     const volume = await unlessNotFound(readVolume(client, planned.Name));
@@ -41,33 +41,6 @@ export async function showPlan(client: Client, wish: RestoreWish, opts: PlanOpts
   if (opts.as === undefined && plan.DueJobs) console.log(dueJobsText(plan.DueJobs));
   for (const line of plan.Warnings) console.error(`WARNING: ${line}`);
   return plan;
-}
-
-async function readPlan(client: Client, wish: RestoreWish): Promise<RestorePlan> {
-  const { ServerVersion } = await callApi(client, 'GET /info');
-  if (isOlderEngine(ServerVersion, RESTORES.release)) return await planOfOlder(client, wish);
-  return await withProgress(
-    'reading the backups',
-    callApi(client, 'POST /shoal/restores/plan', { body: wish }),
-  );
-}
-
-/** Older managers restore one volume at a time. */
-async function planOfOlder(
-  client: Client,
-  { Volumes = [], BackupID, At, Undo, FromAside }: RestoreWish,
-): Promise<RestorePlan> {
-  const [Name, second] = Volumes;
-  if (Name === undefined || second || At || Undo || FromAside)
-    throw refused(
-      `upgrade the managers to Shoal ${RESTORES.release}, or restore one volume with "shoal volume restore"`,
-    );
-  const { ID, ...backup } = chooseBackup(Name, await readBackups(client, Name), BackupID);
-  const { Node } = (await unlessNotFound(readVolume(client, Name))) ?? {};
-  return {
-    Volumes: [{ ...backup, Name, BackupID: ID, Services: [], LoadsDump: false, ...(Node && { Node }) }],
-    Warnings: [`Managers before Shoal ${RESTORES.release} restore only this volume, and have no --undo.`],
-  };
 }
 
 function sourceText({ Name, BackupID, At, Origin, LoadsDump }: PlannedRestore): string {
@@ -105,23 +78,4 @@ function newerCopyLines(volume: VolumeView, backupAt: string): string[] {
       ({ Node, Path, Since = '' }) =>
         `${Node} still has the files from before a move, ${ageOf(Since, Date.now())} old, in ${Path}.`,
     );
-}
-
-/** Returns the backup with this id, or without one the newest backup of this cluster. `backups` has the oldest first. */
-export function chooseBackup(name: string, backups: readonly BackupView[], wantedId?: string): BackupView {
-  const list = `see "shoal volume backups ${name}"`;
-  if (backups.length === 0)
-    throw new ShoalError('NOT_FOUND', `volume ${name} has no backup in its repository`);
-  if (wantedId === undefined) {
-    const newest = backups.findLast(({ Origin }) => Origin !== 'other cluster');
-    if (newest !== undefined) return newest;
-    throw refused(`all backups of volume ${name} are of other clusters: choose one with --backup; ${list}`);
-  }
-  const [found, ...more] = backups.filter(
-    ({ ID }) => wantedId !== '' && ID.startsWith(wantedId.slice(0, ID.length)),
-  );
-  if (found !== undefined && more.length === 0) return found;
-  throw refused(
-    `volume ${name} has ${found ? 'several backups' : 'no backup'} whose id starts with "${wantedId}": ${list}`,
-  );
 }

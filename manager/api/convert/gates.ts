@@ -11,7 +11,7 @@ const CONTAINER = ['TaskTemplate', 'ContainerSpec'];
 
 /**
  * Each field with the minor API version that introduced it. `*` stands for every item of a list. Swap settings are not
- * listed although they came with API 1.52: Shoal's own client and forwarded requests send them with API 1.51.
+ * listed although they came with API 1.52: Shoal's own client sends them with API 1.51.
  */
 const SINCE: readonly (readonly [minor: number, path: Path])[] = [
   [46, [...CONTAINER, 'OomScoreAdj']],

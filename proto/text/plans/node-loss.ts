@@ -1,5 +1,5 @@
 import type { FailureCostView, PlanView } from '../../api/plans.ts';
-import { refused } from '../../base/errors.ts';
+import { assert } from '../../base/assert.ts';
 
 /* What `shoal what-if` and the console say about the failure of each node. Pure. */
 
@@ -17,8 +17,7 @@ export const UNHARMED = 'ok';
 
 /** Sums up the forecast in which this node fails. */
 export function nodeLossOf(Node: string, { Loss, Services, Complete }: PlanView): NodeLoss {
-  if (Loss === undefined)
-    throw refused('the manager runs an older release: upgrade it, or use "shoal what-if node-down NODE"');
+  assert(Loss !== undefined, 'the forecast of a failed node has its cost');
   const TasksWaiting = Services.flatMap(({ Tasks }) => Tasks)
     .filter(({ Reason }) => Reason !== undefined)
     .map(({ Name }) => Name);

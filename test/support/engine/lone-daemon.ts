@@ -223,8 +223,7 @@ export class LoneDaemon {
       ...['--data-root', join(this.folder, 'data'), '--exec-root', join(this.folder, 'run')],
       ...['--pidfile', join(this.folder, 'pid'), '-H', `unix://${this.socket}`],
       ...['--cgroup-parent', `/${this.controlGroup}`],
-      // Releases before 0.4.0 do not have this flag.
-      ...(this.program === SHOALD ? ['--volume-plugin-dir', join(this.folder, 'plugins')] : []),
+      ...['--volume-plugin-dir', join(this.folder, 'plugins')],
     ];
   }
 }

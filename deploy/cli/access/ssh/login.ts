@@ -72,7 +72,7 @@ export async function logInThrough(
   };
   const first = await callApi(port.client, 'POST /shoal/access/login', { body });
   // From now on, the cluster keeps the login beyond its end.
-  const login = (await extendLogin(client, first.Credential, publicKey)) ?? first;
+  const login = await extendLogin(client, first.Credential, publicKey);
   const { SshAddresses = [] } = await callApi(client, 'GET /shoal/access/whoami', {
     query: { managers: true },
   });

@@ -26,11 +26,9 @@ export async function reachPort(
   hosts: readonly string[],
   port: PortView,
 ): Promise<ReachedPort> {
-  const { Managers } = await callApi(manager, 'GET /shoal/access/whoami', { query: { managers: true } });
-  const known =
-    Managers ?? addressesOf([...(port.Hosts ?? []), ...port.Managers.map(({ Address }) => Address)], port);
+  const { Managers = [] } = await callApi(manager, 'GET /shoal/access/whoami', { query: { managers: true } });
   const given = addressesOf(hosts, port);
-  const others = known.filter((address) => !given.includes(address));
+  const others = Managers.filter((address) => !given.includes(address));
   try {
     return await firstVerified(given, port);
   } catch (error) {

@@ -2,9 +2,7 @@ import { callApi, type Transport } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
-import { refused } from '#proto/base/errors.ts';
 import type { Server } from '../../connection/server.ts';
-import { isUnknownRoute } from '../../engine-client.ts';
 import { readVolumes } from '../../progress/volume-status.ts';
 import { awaitInstallation, DETACHED } from '../install.ts';
 import { nameOf } from './decisions.ts';
@@ -35,13 +33,7 @@ export async function readOnlyCopies(
 
 async function readHoldings(manager: Transport, server: Server, node: NodeJson): Promise<Holdings> {
   const { client } = server;
-  const { Used } = await callApi(manager, 'GET /shoal/nodes/{id}/images', { id: node.ID }).catch(
-    (error: unknown) => {
-      throw isUnknownRoute(error)
-        ? refused('the managers run an older release: first run "shoal upgrade apply"')
-        : error;
-    },
-  );
+  const { Used } = await callApi(manager, 'GET /shoal/nodes/{id}/images', { id: node.ID });
   const { DockerRootDir: ownRoot = '' } = await callApi(client, 'GET /info');
   const dataRoot = ownRoot.replace(/\/\d+\.\d+$/, '');
   const folders = (await server.run(VOLUME_FOLDERS, { args: [dataRoot] })).split('\n');

@@ -71,7 +71,7 @@ function ofFollowed(volume: VolumeView, { nodeId, name }: Holdings): OnlyCopy[] 
     Name,
     Standby,
     Operation,
-    Losses = [],
+    Losses,
     CannotMove = `move it with "shoal volume move ${Name}"`,
   } = volume;
   const needsStandby = isLost(volume) || Operation?.Kind === 'failover';

@@ -9,7 +9,7 @@ import { printPlanHeading } from '../../cluster-name.ts';
 import { confirm } from '../../confirm.ts';
 import { Server } from '../../connection/server.ts';
 import { clientAt } from '../../context.ts';
-import { awaitLeftDns, readDns } from '../../dns/departure.ts';
+import { awaitLeftDns } from '../../dns/departure.ts';
 import type { EngineClient } from '../../engine-client.ts';
 import { errorText } from '../../error-text.ts';
 import { awaitNothingMissing } from '../../progress/polling.ts';
@@ -126,7 +126,7 @@ async function checkAndShowPlan(retiring: Retiring, nodes: readonly NodeJson[]):
   );
   const faults = [...dataFaults(judged, opts.discard, drain), ...placementFaults(node, drain)];
   refuseFor(faults.map((fault) => `${nameOf(node)}: ${fault}`));
-  const isInDns = (await readDns(patient(client)))?.Nodes.some(({ ID }) => ID === node.ID);
+  const isInDns = (await callApi(patient(client), 'GET /shoal/dns')).Nodes.some(({ ID }) => ID === node.ID);
   const steps = [
     ['drain it', ...planLines(drain)].join('\n    '),
     ...(isInDns ? ['remove its address from DNS, and wait for the TTL'] : []),

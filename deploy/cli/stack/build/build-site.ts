@@ -41,7 +41,6 @@ export async function findBuildSite(connected: Connected, { buildOn, of }: SiteO
   const address = ownDockerAddress(buildOn, connected.address);
   await requireOwnDocker(address);
   const { view, client } = await findBuilder(connected, { ...query, upload: true });
-  if (view === undefined) throw refused('--build-on needs Shoal 0.6.0 or later on the manager: upgrade it');
   return {
     client,
     description: ` with the Docker of ${buildOn}, for ${view.Platform}. Images go to ${view.Hostname}: ${view.Reason}`,
@@ -54,13 +53,13 @@ export async function findBuildSite(connected: Connected, { buildOn, of }: SiteO
 function onNode({ view, client, address }: Builder): BuildSite {
   return {
     client,
-    description: view ? ` on ${view.Hostname}: ${view.Reason}` : '',
-    warnings: view?.Warnings ?? [],
-    problemsOf: (order) => (view?.Problem && order.size > 0 ? [{ Key: 'build', Message: view.Problem }] : []),
+    description: ` on ${view.Hostname}: ${view.Reason}`,
+    warnings: view.Warnings,
+    problemsOf: (order) => (view.Problem && order.size > 0 ? [{ Key: 'build', Message: view.Problem }] : []),
     open: async () => {
       const losses: string[] = [];
       const opened = await address((cause) => {
-        losses.push(`A connection to ${view?.Hostname ?? 'the manager'} has failed: ${messageOf(cause)}`);
+        losses.push(`A connection to ${view.Hostname} has failed: ${messageOf(cause)}`);
       });
       return onDaemon((call, opts) => {
         // A connection that failed before this build began is not its cause.
@@ -83,8 +82,7 @@ async function blameLostNode(
   if (!signal.aborted)
     await probe(client).catch((silence: unknown) => {
       if (silence instanceof ApiError && silence.status < 500) return;
-      const manager = view ? `Node ${view.Hostname}` : 'The manager';
-      const advice = `${manager} does not respond now: if "shoal status" shows it as down, deploy again`;
+      const advice = `Manager ${view.Hostname} does not respond now: if "shoal status" shows it as down, deploy again`;
       throw withSentence(error, advice);
     });
   throw error;

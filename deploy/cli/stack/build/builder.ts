@@ -1,5 +1,5 @@
 import type { BuilderQuery, BuilderView } from '#proto/api/builds.ts';
-import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
+import { callApi, requestOf } from '#proto/api/client.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { type Dial, EngineClient } from '../../engine-client.ts';
 import { addressForPrograms, type OnDialFailure, socketFor } from '../../ssh/daemon-line.ts';
@@ -7,8 +7,7 @@ import type { StackClient } from '../stack-client.ts';
 
 /** The node that builds the images of a stack, or receives them. */
 export interface Builder {
-  /** Undefined if the manager's release cannot choose, and builds by itself. */
-  readonly view: BuilderView | undefined;
+  readonly view: BuilderView;
   readonly client: EngineClient;
   /** Returns its address for buildx. */
   address(onFailure: OnDialFailure): Promise<string>;
@@ -26,8 +25,8 @@ const PROBE_MS_MAX = 10_000;
 
 /** Asks for the builder, and again if that one does not answer: the managers notice its loss only later. */
 export async function findBuilder(connected: Connected, query: BuilderQuery): Promise<Builder> {
-  const view = await askForBuilder(connected, query);
-  if (view === undefined || view.IsLocal)
+  const view = await connected.stack.ask('GET /shoal/stacks/{name}/builder', { query });
+  if (view.IsLocal)
     return {
       view,
       client: connected.client,
@@ -42,20 +41,11 @@ export async function findBuilder(connected: Connected, query: BuilderQuery): Pr
   } catch (error) {
     const next = await findBuilder(connected, { ...query, without: [...(query.without ?? []), view.NodeID] });
     const warning = `node ${view.Hostname} is left out: ${messageOf(error)}`;
-    return { ...next, view: next.view && { ...next.view, Warnings: [warning, ...next.view.Warnings] } };
+    return { ...next, view: { ...next.view, Warnings: [warning, ...next.view.Warnings] } };
   }
 }
 
 /** Rejects if the node does not answer. */
 export async function probe(client: EngineClient): Promise<void> {
   await callApi(client, 'GET /version', { signal: AbortSignal.timeout(PROBE_MS_MAX) });
-}
-
-async function askForBuilder({ stack }: Connected, query: BuilderQuery): Promise<BuilderView | undefined> {
-  try {
-    return await stack.ask('GET /shoal/stacks/{name}/builder', { query });
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 501) return undefined;
-    throw error;
-  }
 }

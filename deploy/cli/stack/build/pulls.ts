@@ -1,6 +1,4 @@
 import type { Notice, PullPolicyJson, StackJson, StackPlanView } from '#proto/api/stacks.ts';
-import { refused } from '#proto/base/errors.ts';
-import { asWarning } from '#proto/text/plans/notices.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { Translation } from '../../compose/load.ts';
 import { servicesNamedBy } from './build-order.ts';
@@ -77,16 +75,4 @@ export function withPlannedPulls<Stack extends StackJson>(
       each.Policy === 'refresh' ? { ...each, Policy: getsImage(each.Service) ? 'always' : 'missing' } : each,
   );
   return { ...stack, PullPolicies };
-}
-
-/** Returns a warning if the leader has ignored the policies of the files. Throws if it has ignored `--pull`. */
-export function checkPoliciesObeyed(
-  { PullPolicies = [] }: StackJson,
-  plan: Found,
-  { pull = 'policy' }: PullOpts,
-): Notice[] {
-  if (PullPolicies.length === 0 || plan.FoundByPolicy !== undefined) return [];
-  const need = 'needs Shoal 0.6.0 or later on all managers: upgrade them';
-  if (pull !== 'policy') throw refused(`--pull ${pull} ${need}`);
-  return [asWarning(`pull_policy ${need}. Until then, each deployment resolves all tags`)];
 }

@@ -1,4 +1,3 @@
-import { ApiError } from '#proto/api/client.ts';
 import type { BaseJson, BuildsRequest, BuiltService } from '#proto/api/stacks.ts';
 import { credentialsFor } from '../registry-credentials.ts';
 import type { StackClient } from '../stack-client.ts';
@@ -41,9 +40,7 @@ export async function compareSources(
   stack: Pick<StackClient, 'ask'>,
   consumers: readonly Consumer[],
 ): Promise<Comparison> {
-  const answer = await ask(stack, basesOf(consumers));
-  if (answer === undefined) return NOT_COMPARED;
-  const { present, digests } = answer;
+  const { present, digests } = await ask(stack, basesOf(consumers));
   const candidates = consumers.filter((consumer) => {
     const service = present.get(consumer.name);
     if (service === undefined || !isStored(consumer, service)) return false;
@@ -92,21 +89,15 @@ async function newestDigests(stack: Pick<StackClient, 'ask'>, bases: readonly Ba
   return new Map(found.filter(([, digest]) => digest !== undefined));
 }
 
-/** Returns undefined if the manager runs a release that does not compare sources. */
 async function ask(
   stack: Pick<StackClient, 'ask'>,
   Bases: readonly BaseJson[],
-): Promise<{ readonly present: Comparison['present']; readonly digests: Digests } | undefined> {
+): Promise<{ readonly present: Comparison['present']; readonly digests: Digests }> {
   const { byImage } = await credentialsFor(Bases.map(({ Image }) => Image));
   const body: BuildsRequest = { Bases, RegistryAuth: Object.fromEntries(byImage) };
-  try {
-    const { Services, Digests } = await stack.ask('POST /shoal/stacks/{name}/builds', { body });
-    const digests = new Map(Bases.map((base, at) => [keyOf(base), Digests[at] || undefined]));
-    return { present: new Map(Object.entries(Services)), digests };
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 501) return undefined;
-    throw error;
-  }
+  const { Services, Digests } = await stack.ask('POST /shoal/stacks/{name}/builds', { body });
+  const digests = new Map(Bases.map((base, at) => [keyOf(base), Digests[at] || undefined]));
+  return { present: new Map(Object.entries(Services)), digests };
 }
 
 function basesOf(consumers: readonly Consumer[]): BaseJson[] {

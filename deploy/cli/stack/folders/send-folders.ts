@@ -15,7 +15,6 @@ import { withoutCr } from '../../compose/checkout/content.ts';
 import type { Entry } from '../../compose/folders/entries.ts';
 import { linkOf, sizeOf, totalSizeOf } from '../../compose/folders/entries.ts';
 import type { Upload } from '../../compose/folders/places.ts';
-import { isUnknownRoute } from '../../engine-client.ts';
 import type { Board, Row } from '../board.ts';
 
 interface SendModules {
@@ -75,10 +74,9 @@ async function send(
     const opts = { query: { t: image }, content: { type: 'application/gzip', data }, signal };
     return (await callApi(client, 'POST /shoal/folders', { ...opts })).Digest;
   } catch (error) {
-    const reason = isUnknownRoute(error)
-      ? 'the managers need Shoal 0.5.0 or later'
-      : messageOf(unread ?? error);
-    throw new ShoalError('UNAVAILABLE', `${shown} could not be sent: ${reason}`, { cause: error });
+    throw new ShoalError('UNAVAILABLE', `${shown} could not be sent: ${messageOf(unread ?? error)}`, {
+      cause: error,
+    });
   }
 }
 

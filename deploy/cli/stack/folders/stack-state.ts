@@ -1,11 +1,9 @@
 import type { Transport } from '#proto/api/client.ts';
-import { ApiError, callApi } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { MANIFEST_RELEASE } from '#proto/types/volumes/folders.ts';
 import type { SentAnswer, StackState } from '../../compose/folders/places.ts';
-import { isUnknownRoute } from '../../engine-client.ts';
 import { patient } from '../../progress/retry.ts';
 import { PLAN_PATIENCE_MS } from '../stack-client.ts';
 
@@ -47,10 +45,6 @@ async function sentFilesOf(name: string, client: Transport): Promise<SentAnswer>
   try {
     return await callApi(client, 'GET /shoal/volumes/{name}/sent-files', { name });
   } catch (error) {
-    if (isUnknownRoute(error))
-      return { upgrade: `upgrade the managers and the volume's node to Shoal ${MANIFEST_RELEASE}` };
-    return error instanceof ApiError && error.status === 501
-      ? { upgrade: error.message }
-      : { failure: messageOf(error) };
+    return { failure: messageOf(error) };
   }
 }

@@ -9,7 +9,7 @@ import { type Content, html } from '../../parts/html.ts';
 import { PlanLines } from '../../parts/plan.ts';
 import { Notice } from '../../parts/states.ts';
 
-export function lossNotices({ Name, Losses = [] }: VolumeView, project: string): Content {
+export function lossNotices({ Name, Losses }: VolumeView, project: string): Content {
   return Losses.map((loss) => {
     const restore = `shoal volume restore ${Name} --from-aside --loss ${loss.ID}`;
     const ways = html`<span><code>${restore}</code> makes it the data again. With <code>--as NAME</code>, it becomes a second volume.</span>`;

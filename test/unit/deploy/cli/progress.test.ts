@@ -2,7 +2,6 @@ import test from 'ava';
 import { followRotation } from '#deploy/cli/progress/rotation.ts';
 import { followProgress, followVolumeStart } from '#deploy/cli/progress/service.ts';
 import { rolloutView } from '#manager/api/revisions/revisions.ts';
-import { ApiError } from '#proto/api/client.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { deployed, JOB, SimulatedStack, spec } from '../../manager/deployments/plan/simulated-stack.ts';
 
@@ -67,11 +66,6 @@ test('progress: without a change, a service that ran well and crashes now fails 
   sim.actsAs.set('web:1', 'crash');
   sim.settle();
   await t.throwsAsync(write(sim, spec('web:1')), { message: /does not run/ });
-});
-
-test('progress: a manager that stores no verdicts is named, and no success is reported', async (t) => {
-  const call = () => Promise.reject(new ApiError(404, 'page not found'));
-  await t.throwsAsync(followProgress({ call }, 'web'), { message: /cannot tell whether it runs/ });
 });
 
 test('progress: nothing is awaited after a move if no replica uses the volume', async (t) => {

@@ -89,37 +89,6 @@ test('follower: tells the leader that an update comes from docker’s client', a
   t.is(leader.view.services.byName('web')?.spec.task.container.shmSize, 1024);
 });
 
-test('follower: forwards a request of API 1.54 with a version that a leader of release 0.3.0 accepts', async (t) => {
-  const calls: Calls = [];
-  await using leader = await ApiLab.open();
-  await using lab = await follower(dialerTo({ 'leader:2377': leader }, calls));
-  const Resources = { Limits: { MemoryBytes: 1 << 26 }, SwapBytes: 1 << 20 };
-  const body = { Name: 'web', TaskTemplate: { ContainerSpec: { Image: 'nginx:1' }, Resources } };
-  t.like(await lab.call('POST', '/v1.54/services/create', body), { status: 201 });
-  t.is(leader.view.services.byName('web')?.spec.task.resources?.swapBytes, 1 << 20);
-  await lab.call('DELETE', '/v1.44/services/web?x=/v1.54/');
-  t.deepEqual(
-    calls.map(({ target }) => target),
-    ['/v1.51/services/create', '/v1.44/services/web?x=/v1.54/'],
-  );
-});
-
-test('follower: a leader of release 0.3.0, which ignores callers, gets no request of a member', async (t) => {
-  await using leader = await ApiLab.open();
-  const client = (service: string): unknown => ({
-    call: async ({ caller: _unknown, ...call }: HttpCall) => {
-      if (service !== 'Control') throw new ShoalError('NOT_IMPLEMENTED', `${service} is not implemented`);
-      const info = { peerAddr: 'x', signal: new AbortController().signal };
-      return controlService(leader.manager, leader.api).call(call, info);
-    },
-  });
-  await using lab = await follower({ client } as Dialer);
-  t.like(await lab.call('POST', '/services/create', web()), { status: 201 });
-  lab.caller = callerOf('service:agent', { default: 'deployer' });
-  t.regex(JSON.stringify(await lab.call('DELETE', '/services/web')), /upgrade all managers to Shoal 0.4.0/);
-  t.truthy(leader.view.services.byName('web'));
-});
-
 test('follower: forwards network changes to the leader', async (t) => {
   await using leader = await ApiLab.open();
   await using lab = await follower(dialerTo({ 'leader:2377': leader }));

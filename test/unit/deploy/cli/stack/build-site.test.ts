@@ -5,7 +5,6 @@ import type { Connected } from '#deploy/cli/stack/build/builder.ts';
 import { ownDockerAddress } from '#deploy/cli/stack/build/own-docker.ts';
 import { StackClient } from '#deploy/cli/stack/stack-client.ts';
 import type { BuilderView } from '#proto/api/builds.ts';
-import { ApiError } from '#proto/api/client.ts';
 
 const ON_MANAGER = { buildOn: undefined, of: undefined };
 
@@ -22,13 +21,6 @@ function managerThat(answer: (path: string) => Promise<unknown>): Connected {
 function viewOf(name: string): BuilderView {
   return { NodeID: name, Hostname: name, IsLocal: name === 'm1', Platform: '', Reason: 'why', Warnings: [] };
 }
-
-test('build site: a manager that cannot choose a builder builds by itself', async (t) => {
-  const manager = managerThat(() => Promise.reject(new ApiError(404, 'page not found')));
-  const site = await findBuildSite(manager, ON_MANAGER);
-  t.is(site.client, manager.client);
-  t.is(site.description, '');
-});
 
 test('build site: a chosen manager that does not answer is left out, with a warning', async (t) => {
   const manager = managerThat(async (path) => viewOf(path.endsWith('?without=m2') ? 'm1' : 'm2'));

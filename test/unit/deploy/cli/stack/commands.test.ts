@@ -10,38 +10,26 @@ import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 
 const SHOAL = join(import.meta.dirname, '../../../../../deploy/bin/shoal');
 
-const REPLIES_OF_0_3: Readonly<Record<string, unknown>> = {
-  'GET /shoal/stacks/shop/deployments': [
-    { Deployment: 1, EndedAt: '2020-01-01T00:00:00Z', Changed: [{ Service: 'shop_web', Revision: 1 }] },
-  ],
-  'POST /shoal/stacks/shop/rollback': { Services: ['id'] },
-};
-
-/** Runs `shoal ARGS…` against a server with the routes of release 0.3.0. Also returns the changes that it was sent. */
-async function withOldDaemon(...args: string[]): Promise<DockerAnswer & { readonly changes: string[] }> {
-  using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-old-'));
-  using cli = new DockerCli('old');
+/** Runs `shoal ARGS…` against a server without routes. Also returns the changes that it was sent. */
+async function withEmptyDaemon(...args: string[]): Promise<DockerAnswer & { readonly changes: string[] }> {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-empty-'));
+  using cli = new DockerCli('empty');
   const changes: string[] = [];
   await using server = createServer(({ method, url = '' }, response) => {
     const target = url.replace(/^\/v[\d.]+/, '');
     if (method === 'POST') changes.push(target);
-    const reply = REPLIES_OF_0_3[`${method} ${target.split('?')[0]}`];
-    response.writeHead(reply ? 200 : 404).end(JSON.stringify(reply ?? { message: 'page not found' }));
+    response.writeHead(404).end(JSON.stringify({ message: 'page not found' }));
   });
   const socket = join(folder.path, 'docker.sock');
   await once(server.listen(socket), 'listening');
   return { ...(await cli.runShoal(socket, args)), changes };
 }
 
-test('release 0.3.0: history and rollback work, and a dry run sends no rollback', async (t) => {
-  t.regex((await withOldDaemon('stack', 'history', 'shop')).out, /\n1 .* ago +shop_web \(revision 1\)\n$/);
-  t.like(await withOldDaemon('stack', 'rollback', 'shop', '1', '-d'), {
-    code: 0,
-    changes: ['/shoal/stacks/shop/rollback?deployment=1'],
-  });
-  const { code, err, changes } = await withOldDaemon('stack', 'rollback', 'shop', '--dry-run');
-  t.deepEqual([code, changes], [1, []]);
-  t.regex(err, /needs Shoal 0\.4\.0/);
+test('a route that the daemon lacks is named with the release that has it, and is not taken for a missing object', async (t) => {
+  const { code, err } = await withEmptyDaemon('service', 'load', 'web');
+  t.is(code, 1);
+  t.regex(err, /GET \/shoal\/services\/web\/load is unknown there: expected Shoal \d.*"shoal upgrade plan"/);
+  t.notRegex(err, /earlier load/);
 });
 
 test('wait: the exit status stays true if nothing reads the standard error', async (t) => {
@@ -65,11 +53,11 @@ test('run: an option among the words of the command is refused, not taken out of
     ['npm', 'test', '--', 'file'],
     ['ls', '-l'],
   ]) {
-    const { code, err, changes } = await withOldDaemon('run', 'web', ...words);
+    const { code, err, changes } = await withEmptyDaemon('run', 'web', ...words);
     t.deepEqual([code, changes], [125, []]);
     t.regex(err, /put -- before the command/);
   }
-  const { changes } = await withOldDaemon('run', 'web', '-e', 'A=1', '--', 'grep', '-e', '--', 'file');
+  const { changes } = await withEmptyDaemon('run', 'web', '-e', 'A=1', '--', 'grep', '-e', '--', 'file');
   t.deepEqual(changes, ['/shoal/services/web/run']);
 });
 

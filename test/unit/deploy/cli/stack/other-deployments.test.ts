@@ -31,8 +31,7 @@ for (const [Step, skipsJobs, isRefused] of [
     t.is(judgeDependencies([{ name, mustComplete: true }], facts).problems.length > 0, isRefused);
   });
 
-test('baseline: dates from the start of the command, and an older leader has none', async (t) => {
-  const read = (reply: unknown) => readBaseline(scriptedDaemon([reply]).stack, 300.5);
-  t.like(await read({ Version: 7, StartedAt: 1_000 }), { Version: 7, StartedAt: 700 });
-  t.is(await read(new ApiError(404, 'page not found')), undefined);
+test('baseline: dates from the start of the command', async (t) => {
+  const baseline = await readBaseline(scriptedDaemon([{ Version: 7, StartedAt: 1_000 }]).stack, 300.5);
+  t.like(baseline, { Version: 7, StartedAt: 700 });
 });

@@ -1,10 +1,5 @@
 import test from 'ava';
-import {
-  checkPoliciesObeyed,
-  chooseBuilds,
-  type PullOpts,
-  policiesFor,
-} from '#deploy/cli/stack/build/pulls.ts';
+import { chooseBuilds, type PullOpts, policiesFor } from '#deploy/cli/stack/build/pulls.ts';
 import { placesOf, translated, translatedService } from '../compose/translated.ts';
 
 test('pull_policy: each value of the specification is translated, and --pull wins', (t) => {
@@ -44,11 +39,4 @@ test('pull_policy with build: an image that is found is not built, except on req
   t.is(await built({}), 'absent,own');
   t.is(await built({ rebuild: ['found'] }), 'absent,found,own');
   t.is(await built({ preview: 'fix' }), 'absent,found,own');
-});
-
-test('a leader that ignores pull policies causes a warning, and --pull is refused', (t) => {
-  const { stack } = translatedService({ pull_policy: 'missing' });
-  t.deepEqual(checkPoliciesObeyed(stack, { FoundByPolicy: [] }, {}), []);
-  t.like(checkPoliciesObeyed(stack, {}, {}), [{ Level: 'warning' }]);
-  t.throws(() => checkPoliciesObeyed(stack, {}, { pull: 'never' }), { message: /needs Shoal 0\.6\.0/ });
 });

@@ -10,7 +10,6 @@ import type { Recipe } from '#deploy/cli/stack/build/recipe.ts';
 import { imageMountsOf, imageOf } from '#deploy/cli/stack/build/run-builds.ts';
 import { type Sources, sourcesReader } from '#deploy/cli/stack/build/sources.ts';
 import { StackImages } from '#deploy/cli/stack/build/stack-images.ts';
-import { ApiError } from '#proto/api/client.ts';
 import type { BuildsRequest, BuildsView, NamedJson } from '#proto/api/stacks.ts';
 import { type BuiltService, SOURCES_LABEL } from '#proto/api/stacks.ts';
 
@@ -132,7 +131,6 @@ class Shop {
   readonly folder: string;
   readonly services: Record<string, BuiltService> = {};
   readonly digests = { local: 'sha256:1', registry: 'sha256:1' };
-  isOld = false;
   #builds = 0;
 
   constructor(t: ExecutionContext) {
@@ -176,7 +174,6 @@ class Shop {
   }
 
   #answer({ Bases }: BuildsRequest): BuildsView {
-    if (this.isOld) throw new ApiError(501, 'unknown route');
     return {
       Services: this.services,
       Digests: Bases.map(({ Pull }) => this.digests[Pull ? 'registry' : 'local']),
@@ -247,13 +244,6 @@ test('changed sources: a file that changes during the build is built again, what
   await shop.deploy({ meanwhile: { db: 'two' } });
   write(shop.folder, { db: '' });
   t.is(await shop.deploy(), 'db -> db');
-});
-
-test('a manager of release 0.4.0 gets all builds, and no label', async (t) => {
-  const shop = new Shop(t);
-  shop.isOld = true;
-  t.is(await shop.deploy(), ALL);
-  t.is(shop.services['shop_db']?.Sources, '');
 });
 
 test('--rebuild of a service without a build is refused', (t) => {

@@ -141,7 +141,6 @@ test('submit: the outcome is unknown only if a request may have arrived', async 
   t.deepEqual(await submit(scriptedDaemon([new ApiError(500, 'timeout')])), { exitCode: 3 });
   await t.throwsAsync(submit(scriptedDaemon([REFUSED])), { is: REFUSED });
   await t.throwsAsync(submit(scriptedDaemon([new ApiError(400, 'port')])), { message: 'port' });
-  await t.throwsAsync(submit(scriptedDaemon([new ApiError(404, 'page not found')])), { message: /0\.4\.0/ });
 });
 
 test('board: on a terminal the last rows stay, and the footer goes', (t) => {

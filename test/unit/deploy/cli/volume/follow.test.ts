@@ -1,10 +1,9 @@
 import test from 'ava';
-import { readKnownVolumes } from '#deploy/cli/progress/volume-status.ts';
+import { readVolumes } from '#deploy/cli/progress/volume-status.ts';
 import { followDrain } from '#deploy/cli/volume/drain.ts';
 import { followOperation, followRemoval } from '#deploy/cli/volume/follow.ts';
-import { chooseBackup } from '#deploy/cli/volume/restore-plan.ts';
 import { ApiError } from '#proto/api/client.ts';
-import type { BackupView, OperationView } from '#proto/api/volumes.ts';
+import type { OperationView } from '#proto/api/volumes.ts';
 import { AT, outcome, replying, volumeView } from './support.ts';
 
 const STARTED = { Volume: 'data', OperationID: 7, Together: [] };
@@ -56,30 +55,7 @@ test('drain: waits for a volume that is queued behind a long move from another n
     const queued = Array(30).fill([other, { ...before, CannotMove: 'other volumes move first' }]);
     const client = replying(...queued, [volumeView({ Node: 'w2', NodeID: 'id-w2', Users: [] })], []);
     await followDrain(client, [before]);
-    t.deepEqual(await readKnownVolumes(client), [], 'the drain has read all replies up to the move');
+    t.deepEqual(await readVolumes(client), [], 'the drain has read all replies up to the move');
   });
   await Promise.all(drains);
-});
-
-test('restore: chooses the newest backup of this cluster, or the one whose id starts as given', (t) => {
-  const backup = (ID: string, Origin: BackupView['Origin']): BackupView => ({
-    ID,
-    At: AT,
-    ClusterID: 'cluster',
-    VolumeUID: 'uid',
-    Generation: 1,
-    Origin,
-  });
-  const backups = [
-    backup('aa11', 'this volume'),
-    backup('aa22', 'this volume'),
-    backup('bb33', 'other cluster'),
-  ];
-  t.is(chooseBackup('data', backups).ID, 'aa22');
-  t.is(chooseBackup('data', backups, 'b').ID, 'bb33');
-  t.is(chooseBackup('data', backups, 'aa11ffff').ID, 'aa11');
-  t.throws(() => chooseBackup('data', backups, 'aa'), { message: /several backups/ });
-  t.throws(() => chooseBackup('data', backups, ''), { message: /no backup whose id/ });
-  t.throws(() => chooseBackup('data', backups.slice(2)), { message: /of other clusters/ });
-  t.throws(() => chooseBackup('data', []), { message: /has no backup in/ });
 });

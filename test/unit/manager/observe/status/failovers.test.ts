@@ -1,5 +1,4 @@
 import test from 'ava';
-import { labelsWithHold } from '#deploy/cli/upgrade/failover-hold.ts';
 import { hasLasted, type Sightings, sightingsAfter } from '#manager/observe/alerts/plan/sightings.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { beginBackup } from '#manager/orchestrator/volumes/operations/requests.ts';
@@ -253,12 +252,14 @@ test('a dead disk: its volumes are its effects, with the reason why the leader d
   for (const each of [disk, lost]) t.regex(each?.cause ?? '', /node b is drained/);
 });
 
-test('the hold of an upgrade prevents a failover, and is a problem until it ends', (t) => {
+test('the hold that an interrupted upgrade has stored prevents a failover, and is a problem until it ends', (t) => {
   const pair = new Pair().add('db', [DATA]);
   const row = pair.view.cluster ?? t.fail();
-  const labels = labelsWithHold({}, true) ?? t.fail();
+  const labels = { 'shoal.volume.on-node-loss.after': '720h', 'shoal.upgrade.former-delay': '5m' };
   pair.commit([{ kind: 'putCluster', cluster: { ...row, spec: { ...row.spec, labels } } }]);
-  t.like(pair.problems('failover-blocked'), [{ next: 'shoal upgrade apply' }]);
+  const next =
+    'shoal cluster update --label-add shoal.volume.on-node-loss.after=5m --label-rm shoal.upgrade.former-delay';
+  t.like(pair.problems('failover-blocked'), [{ next }]);
   t.false(pair.survivesLoss());
   pair.commit([{ kind: 'putCluster', cluster: row }]);
   pair.advance(MINUTE_MS);
