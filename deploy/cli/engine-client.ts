@@ -72,6 +72,8 @@ export class EngineClient {
   /** Undefined if a function opens the connections. */
   readonly address: string | undefined;
   #target: Target;
+  /** Set while the last response was from a daemon that is more than one release away. */
+  #whyNoNeighbour: string | undefined;
   readonly #version: string;
   readonly #login: (() => Promise<KeptLogin>) | undefined;
 
@@ -124,8 +126,16 @@ export class EngineClient {
 
   /** Returns the response body as a stream after the headers have arrived. */
   async open(method: string, path: string, opts: CallOpts = {}): Promise<IncomingMessage> {
+    const isForAnyRelease = IDENTIFYING_PATHS.includes(path);
+    // Such a daemon might ignore a parameter, and so take a dry run for the real request.
+    if (this.#whyNoNeighbour !== undefined && !isForAnyRelease) throw refused(this.#whyNoNeighbour);
     const response = await this.#send(method, path, opts);
-    if (!IDENTIFYING_PATHS.includes(path)) refuseOtherRelease(method, response);
+    const why = whyNoNeighbour('the daemon', releaseOf(String(response.headers['server'])));
+    this.#whyNoNeighbour = why;
+    if (why !== undefined && !isForAnyRelease) {
+      response.destroy();
+      throw refused(method === 'GET' ? why : `${why}. The daemon may have carried out the request`);
+    }
     if ((response.statusCode ?? 500) < 400) return response;
     throw await errorOf(method, path, response);
   }
@@ -187,14 +197,6 @@ export class EngineClient {
       else send();
     });
   }
-}
-
-/** Throws FAILED_PRECONDITION if the response is from a daemon that is more than one release away. */
-function refuseOtherRelease(method: string, response: IncomingMessage): void {
-  const why = whyNoNeighbour('the daemon', releaseOf(String(response.headers['server'])));
-  if (why === undefined) return;
-  response.destroy();
-  throw refused(method === 'GET' ? why : `${why}. The daemon may have carried out the request`);
 }
 
 type Target =

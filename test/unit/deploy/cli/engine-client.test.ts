@@ -67,17 +67,22 @@ test('client: the source of a body is closed when the daemon reports an error be
   });
 });
 
-test('releases: a daemon more than one release away is named, and still tells its version', async (t) => {
+test('releases: a daemon more than one release away is named, gets no further change, and still tells its version', async (t) => {
   let release = '0.5.0';
-  await using server = createServer((_request, response) =>
-    response.setHeader('Server', `Docker/${engineVersionOf(release)} (linux)`).end('[]'),
-  );
+  const methods = new Set<unknown>();
+  await using server = createServer(({ method }, response) => {
+    methods.add(method);
+    response.setHeader('Server', `Docker/${engineVersionOf(release)} (linux)`).end('[]');
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const client = new EngineClient(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`);
   await t.throwsAsync(client.call('GET', '/services'), {
     message: /^the daemon runs Shoal 0\.5\.0, .* first bring all nodes and clients to 0\.6$/,
   });
   await t.notThrowsAsync(client.call('GET', '/version'));
+  await t.throwsAsync(client.call('POST', '/services/create'), { message: /to 0\.6$/ });
+  t.deepEqual([...methods], ['GET']);
   release = PREVIOUS_RELEASE;
+  await client.call('GET', '/version');
   t.deepEqual(await client.call('GET', '/services'), []);
 });
