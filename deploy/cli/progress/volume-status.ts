@@ -2,7 +2,6 @@ import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { statusText } from '../volume-text.ts';
-import { unlessNotFound } from './retry.ts';
 
 /** Returns a line for each volume of these services that has an operation or is lost. */
 export async function volumeStatusOf(client: Transport, ids: readonly string[]): Promise<string[]> {
@@ -14,9 +13,4 @@ export async function volumeStatusOf(client: Transport, ids: readonly string[]):
 
 export function readVolumes(client: Transport): Promise<readonly VolumeView[]> {
   return callApi(client, 'GET /shoal/volumes');
-}
-
-/** Returns no volumes if the manager runs a release that does not know them. */
-export async function readKnownVolumes(client: Transport): Promise<readonly VolumeView[]> {
-  return (await unlessNotFound(readVolumes(client))) ?? [];
 }

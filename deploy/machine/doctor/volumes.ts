@@ -1,11 +1,11 @@
 import type { Transport } from '#proto/api/client.ts';
 import type { CopyView, VolumeView } from '#proto/api/volumes.ts';
 import type { Finding } from '../../cli/findings/finding.ts';
-import { readKnownVolumes } from '../../cli/progress/volume-status.ts';
+import { readVolumes } from '../../cli/progress/volume-status.ts';
 
 /** Returns the data that is unprotected or left over; nothing on a worker. Failed requests are left to other checks to report. */
 export async function findVolumeProblems(client: Transport): Promise<Finding[]> {
-  return checkVolumes(await readKnownVolumes(client).catch(() => []));
+  return checkVolumes(await readVolumes(client).catch(() => []));
 }
 
 export function checkVolumes(volumes: readonly VolumeView[]): Finding[] {
