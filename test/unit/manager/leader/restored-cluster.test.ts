@@ -12,6 +12,7 @@ import { planReport } from '#manager/volumes/reports.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { Stack } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import type { Cluster } from '#proto/types/objects.ts';
 import { clusterRow, testCa } from '#test/support/certificates.ts';
 import {
   MINUTE_MS,
@@ -29,7 +30,9 @@ const backup = { id: 'abcd1234', atMs: 5_000, sizeBytes: 1 };
 
 async function open(): Promise<OperatedCluster> {
   const cluster = new OperatedCluster();
-  cluster.commit([{ kind: 'putCluster', cluster: { ...clusterRow(await testCa()), ...SETTINGS } }]);
+  // With another id, the store would have two rows of the cluster.
+  const { id } = cluster.view.cluster as Cluster;
+  cluster.commit([{ kind: 'putCluster', cluster: { ...clusterRow(await testCa()), ...SETTINGS, id } }]);
   return cluster;
 }
 
@@ -108,8 +111,8 @@ test('trial: forgets the other nodes, and backs nothing up, also after a recover
 });
 
 test('trial: is closed although the original was once an open trial, and a recovery keeps it open', async (t) => {
-  const cluster = new OperatedCluster();
-  const row = clusterRow(await testCa());
+  const cluster = await open();
+  const row = cluster.view.cluster as Cluster;
   const labels = { 'shoal.trial.open': 'true', team: 'shop' };
   cluster.commit([{ kind: 'putCluster', cluster: { ...row, isTrial: true, spec: { ...row.spec, labels } } }]);
   cluster.commit(forceNewClusterChanges(cluster.view, { self: A, nowMs: cluster.nowMs }, seededRandom(2)));
