@@ -3,8 +3,8 @@ import { type ProjectFacts, projectOffManagers } from '#proto/types/access/confi
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { Network, Revision, Task } from '#proto/types/objects.ts';
-import { isPerNode, networkIdsOf, PER_NODE_NETWORKS } from '#proto/types/specs.ts';
-import { type Need, newestNeed } from '#proto/types/version.ts';
+import { networkIdsOf } from '#proto/types/specs.ts';
+import type { Need } from '#proto/types/version.ts';
 import { type Demand, demandOf } from './demand.ts';
 import { expectedBytesOf, isPlacedByMemory, type MemoryEstimates } from './memory.ts';
 import type { Services } from './neighbours.ts';
@@ -49,14 +49,13 @@ export class Demands {
 export function demandInCluster(facts: DemandFacts, revision: Revision): Demand {
   const networks = networkIdsOf(revision.task).flatMap((id) => facts.networks.get(id) ?? []);
   const hasIngress = revision.ports?.some(({ publishMode }) => publishMode === 'ingress') === true;
-  const hasPerNode = networks.some(({ spec }) => isPerNode(spec));
   return {
     ...demandOf(revision),
     ...memoryDemandOf(facts, revision),
     offManagersIn: projectOffManagers(facts, facts.services.get(revision.serviceId)),
     encryptedNetwork: networks.find(({ encryption }) => encryption)?.spec.name,
     usesMesh: hasIngress || networks.some(({ spec }) => (spec.driver ?? 'overlay') === 'overlay'),
-    need: newestNeed([facts.needOf(revision), hasPerNode ? PER_NODE_NETWORKS : undefined]),
+    need: facts.needOf(revision),
   };
 }
 

@@ -90,12 +90,6 @@ export class ClusterRecord {
     this.#changesBytes = 0;
   }
 
-  /** Merges the file of changes into the state file, because older releases read only the state file. */
-  async compact(): Promise<void> {
-    if (this.#written === undefined || this.#changesBytes === 0) return;
-    await this.#saveWhole(this.#written.state, this.#written.dataPathAddr);
-  }
-
   remove(): void {
     for (const name of [STATE, changesFile(this.#serial)])
       rmSync(join(this.#directory, name), { force: true });

@@ -336,7 +336,6 @@ export class LinuxNodeNetwork implements NodeNetwork {
     await this.#resolver?.[Symbol.asyncDispose]();
     await this.#reconciler[Symbol.asyncDispose]();
     await this.#flows.idle();
-    await this.#wanted.compact();
     await this.#slots[Symbol.asyncDispose]();
     this.wireguard?.[Symbol.dispose]();
     await this.#modules.proxy?.[Symbol.asyncDispose]();

@@ -52,11 +52,6 @@ export class NetworkRecords {
     else await this.#cluster.save(state, dataPathAddr);
   }
 
-  /** Makes the records readable for older releases. Call it before the daemon ends. */
-  async compact(): Promise<void> {
-    await this.#cluster.compact();
-  }
-
   /** Returns the instance that wrote the records; undefined if there are none, or release 0.3.0 wrote them. */
   owner(): string | undefined {
     return readJson<{ instance: string }>(join(this.#directory, OWNER))?.instance;

@@ -81,11 +81,6 @@ export class DesiredNetworkState {
     this.#dataPathAddr = facts.dataPathAddr;
   }
 
-  /** Makes the records readable for older releases. Call it before the daemon ends. */
-  async compact(): Promise<void> {
-    await this.#records.compact();
-  }
-
   /** Returns whether the ports have changed. */
   setOpenIngressPorts(ports: readonly number[]): boolean {
     if (ports.join() === this.#openIngressPorts.join()) return false;

@@ -12,15 +12,9 @@ export const OFFSET_MS_MAX = 60_000;
 
 export const CLOCK_REMEDY = 'set the clock that is wrong, for example with "timedatectl set-ntp true"';
 
-/**
- * Returns how far this node's clock is ahead of the manager's, given a reply that has just arrived. Undefined for managers
- * before 0.4.0, which do not send their time.
- */
-export function offsetFrom(
-  reply: { readonly nowMs: number },
-  clock: Pick<Clock, 'wallMs'>,
-): number | undefined {
-  return reply.nowMs > 0 ? clock.wallMs() - reply.nowMs : undefined;
+/** Returns how far this node's clock is ahead of the manager's, given a reply that has just arrived. */
+export function offsetFrom(reply: { readonly nowMs: number }, clock: Pick<Clock, 'wallMs'>): number {
+  return clock.wallMs() - reply.nowMs;
 }
 
 /** Describes an offset. It is rounded, because the message of a condition must not change with each measurement. */

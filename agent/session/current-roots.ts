@@ -22,8 +22,7 @@ export async function currentRoots(
   call: Call,
 ): Promise<string> {
   const { certificate, rootCertificates, crossSigned } = await unverifiedRoots(addr, call);
-  // Managers of older releases return only the current root.
-  const roots = verifiedRoots(trustedBy(certificate), rootCertificates || certificate, crossSigned);
+  const roots = verifiedRoots(trustedBy(certificate), rootCertificates, crossSigned);
   if (roots.length > 0) return roots.join('');
   throw new ShoalError(
     'UNAUTHENTICATED',

@@ -33,7 +33,7 @@ export interface JoinModules {
 }
 
 const TIMEOUT_MS = 10_000;
-/** If this node's clock is further behind than this, certificates of managers before 0.4.0 are not valid for it yet. */
+/** If this node's clock is further behind than this, a root certificate from before 0.4.0 may not be valid for it yet. */
 const BEHIND_MS_MAX = 3_600_000;
 /** Matches OpenSSL's messages for a certificate outside its validity period. */
 const DATE_FAILURE = /certificate (has expired|is not yet valid)/;
@@ -54,7 +54,7 @@ export async function joinCluster(
   const identity = await firstOf(request.remoteAddrs, modules.log, async (addr) => {
     const roots = await currentRoots(addr, (root) => tokenRoot(root, digest), callOpts(signal));
     const aheadMs = offsetFrom(await unverifiedRoots(addr, callOpts(signal)), modules.clock ?? systemClock);
-    if (aheadMs !== undefined && aheadMs < -BEHIND_MS_MAX) throw clockError(addr, aheadMs);
+    if (aheadMs < -BEHIND_MS_MAX) throw clockError(addr, aheadMs);
     return await certificateFrom(addr, request, { key, roots }, signal).catch((error: unknown) => {
       throw DATE_FAILURE.test(messageOf(error)) ? clockError(addr, aheadMs, error) : error;
     });
@@ -64,11 +64,11 @@ export async function joinCluster(
   return modules.identity.peer();
 }
 
-/** Returns the error for a join that fails because of a clock. `aheadMs` is undefined if the manager sent no time. */
-function clockError(addr: string, aheadMs: number | undefined, cause?: unknown): ShoalError {
+/** Returns the error for a join that fails because of a clock. */
+function clockError(addr: string, aheadMs: number, cause?: unknown): ShoalError {
   const manager = `the manager at ${addr}`;
   const reason =
-    aheadMs === undefined || Math.abs(aheadMs) <= OFFSET_MS_MAX
+    Math.abs(aheadMs) <= OFFSET_MS_MAX
       ? `the certificate of ${manager} is not valid at the time of this node's clock`
       : offsetText(aheadMs, manager);
   // Another manager may have the right time.

@@ -1,7 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { ConditionReporter } from '#proto/base/conditions.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
-import { codeOf, messageOf } from '#proto/base/errors.ts';
+import { messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { Absence } from '#proto/types/conditions.ts';
@@ -70,8 +70,6 @@ async function untilPrepared({ ask, leases, clock }: DepartureModules): Promise<
     const answer = await ask(late.signal)
       .catch((error: unknown) => ({ error }))
       .finally(cancel);
-    if ('error' in answer && codeOf(answer.error) === 'NOT_IMPLEMENTED')
-      return 'the managers are of an older release';
     // Also after the last answer: this daemon's manager may have yet to tell other nodes that their leases have ended.
     await clock.sleep(POLL_MS);
     if ('error' in answer) reason = messageOf(answer.error);

@@ -1,7 +1,6 @@
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { Coalescer } from '#proto/base/coalescer.ts';
-import { codeOf, type FailureCode } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
@@ -25,8 +24,6 @@ const RETRY = { firstMs: 100, maxMs: 10_000 };
 /** Corrects what a late duplicate of an earlier report may have overwritten. */
 const REPEAT_EVERY_MS = 5 * 60_000;
 const AWAITED_EVERY_MS = 2_000;
-/** The answers of a cluster with managers older than 0.4.0. */
-const TOO_OLD: readonly FailureCode[] = ['NOT_IMPLEMENTED', 'FAILED_PRECONDITION'];
 /** A change of the leader explains fewer failures in a row. */
 const FAILURES_WARNED_AT = 8;
 
@@ -95,7 +92,6 @@ export class VolumeReporter implements AsyncDisposable {
 
   #retry(err: unknown): void {
     const { random, log } = this.#modules;
-    if (TOO_OLD.includes(codeOf(err))) return this.#repeatAfter(RETRY.maxMs);
     this.#repeatAfter(backoffMs(RETRY, this.#failures++, random));
     if (this.#failures === FAILURES_WARNED_AT)
       log.warn('cannot report volumes to the managers, retrying', { err });

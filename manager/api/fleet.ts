@@ -129,7 +129,9 @@ function nodesToReboot(view: StoreView, { nodes: refs = [], needed = false }: Re
     if (status.state === 'down' && reboot?.step !== 'restarting')
       throw refused(`node ${name} is down: start it by hand`);
     if (description?.bootId === undefined)
-      throw refused(`node ${name} cannot reboot its machine: that needs Shoal 0.5.0 as a service of systemd`);
+      throw refused(
+        `node ${name} cannot reboot its machine: that needs Shoal to run as a service of systemd`,
+      );
     if (manager && view.cluster?.spec.autoLockManagers)
       throw refused(
         `manager ${name} would stay locked after a reboot: turn autolock off for it, or reboot and unlock it by hand`,

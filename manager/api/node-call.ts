@@ -1,7 +1,7 @@
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
 import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { RelayedTask } from '#proto/gen/shoal.ts';
 import { readAll } from '#proto/http/body.ts';
@@ -10,11 +10,9 @@ import { transportFailureOf } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { isOlderEngine } from '#proto/types/version.ts';
 
 /* One request to the API of a node, on a relayed connection of its own. */
 
-const SINCE = '0.4.0';
 /** A machine that is off refuses nothing. Once a node has accepted, the pings of the connection notice its loss. */
 const ACCEPT_MS_MAX = 5_000;
 /** A build can overload its manager, and ends with its connection. */
@@ -87,7 +85,6 @@ export function connectForBuilds(
 }
 
 function noAnswer(node: Node, cause: unknown): ShoalError {
-  if (codeOf(cause) === 'NOT_IMPLEMENTED') return tooOld(node);
   return new ShoalError(
     'UNAVAILABLE',
     `node ${nameOf(node)} does not respond: check its daemon, and that managers reach it at ${node.description?.peerAddr} (${transportFailureOf(cause)?.cause ?? messageOf(cause)})`,
@@ -109,15 +106,7 @@ function addressOf(node: Node): string {
   const { status, description } = node;
   if (status.state === 'down' || !description?.peerAddr)
     throw new ShoalError('UNAVAILABLE', `node ${nameOf(node)} is down: see "shoal status"`);
-  if (isOlderEngine(description.engine.version, SINCE)) throw tooOld(node);
   return description.peerAddr;
-}
-
-function tooOld(node: Node): ShoalError {
-  return new ShoalError(
-    'NOT_IMPLEMENTED',
-    `node ${nameOf(node)} is too old: upgrade it to Shoal ${SINCE} or later, or use docker on that node`,
-  );
 }
 
 type Opening = Pick<NodeRequest, 'caller' | 'task' | 'buildId' | 'signal'> & { readonly builderId?: string };

@@ -7,7 +7,7 @@ import { callNode, type NodeCallModules, wholeBody } from './node-call.ts';
 /** A node that is off, and not yet found down, delays a request by this time. */
 const ANSWER_MS_MAX = 10_000;
 
-/** Returns undefined if the node does not answer, as one of a release before 0.5.0, or if `read` throws. */
+/** Returns undefined if the node does not answer, or if `read` throws. */
 export async function surveyNode<Result>(
   node: Node,
   questions: SurveyRequest,

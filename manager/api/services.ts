@@ -9,7 +9,7 @@ import {
   textListField,
 } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
-import { invalid, refused, type ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { lackOfRight, mayTake } from '#proto/http/access.ts';
 import type { Filters } from '#proto/http/filters.ts';
@@ -28,7 +28,6 @@ import type { ServiceRequestOpts } from '../control/services.ts';
 import { idlenessOf } from '../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../orchestrator/explain/task-counts.ts';
 import type { OneOffCommand } from '../orchestrator/one-offs/spec.ts';
-import { runsRelease } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { withDroppedSettings } from './convert/own-settings.ts';
@@ -116,14 +115,8 @@ async function run(
 
 function whyNoInput(view: StoreView, { ref, caller }: ApiRequest): ShoalError | undefined {
   const project = projectOf(view, 'service', findService(view, ref));
-  if (!mayTake(caller, 'exec', project))
-    return lackOfRight(caller, 'exec', 'input or a terminal for "shoal run"', project);
-  const isOld = [...view.nodes.all()].some(
-    (node) => node.status.state === 'ready' && !runsRelease(node, '0.5.0'),
-  );
-  return isOld
-    ? refused('input and a terminal for "shoal run" need Shoal 0.5.0 or later on all nodes')
-    : undefined;
+  if (mayTake(caller, 'exec', project)) return undefined;
+  return lackOfRight(caller, 'exec', 'input or a terminal for "shoal run"', project);
 }
 
 async function specOf(request: ApiRequest): Promise<ServiceSpec> {

@@ -1,16 +1,14 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
-import { DNS } from '#proto/types/dns.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
-import type { ClusterSpec, LabelMap } from '#proto/types/specs.ts';
+import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { refuseReadOnly } from '#proto/types/trial.ts';
-import { isOlderEngine } from '#proto/types/version.ts';
 import { partedAt } from '#proto/types/volumes/lines.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import { carriesTraffic } from '#proto/types/wireguard.ts';
@@ -25,7 +23,6 @@ import { withoutStoredFields } from '../store/unstored.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { withBackupState } from './backup-state.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
-import { numberWarnings } from './cluster-numbers.ts';
 import { currentChecks } from './repository-checks.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { checkIngressPorts } from './routes/ports.ts';
@@ -183,8 +180,6 @@ export class ClusterSettings {
     const { forceRotate } = cluster.spec;
     const defaults = { ...CLUSTER_DEFAULTS, ...(forceRotate !== undefined && { forceRotate }) };
     const spec = mergedSpec(defaults, requested, cluster.spec);
-    for (const setting of newerSettings(spec, cluster.spec)) requireUpgradedManagers(store.view(), setting);
-    requireDnsRelease(store.view(), spec.labels);
     const joinSecrets = rotatedSecrets(cluster, rotate.tokens, random);
     const { unlockKey: _key, settingsVersion: _version, ...rest } = withoutStoredFields(cluster);
     const unlockKey = unlockKeyFor({ ...cluster, spec }, rotate.unlockKey, random);
@@ -225,37 +220,12 @@ export function requireCluster({ cluster }: StoreView): Cluster {
   return cluster;
 }
 
-/**
- * Names the changed settings that a manager before 0.4.0 would store, but misapply: it would apply counts without their
- * limits, and expect a heartbeat every 100 ms from agents that send one every 5 s.
- */
-function newerSettings(spec: ClusterSpec, stored: ClusterSpec): string[] {
-  const known = numberWarnings(stored);
-  const added = numberWarnings(spec).filter((warning) => !known.includes(warning));
-  return added.map((warning) => `a number beyond its limit (${warning})`);
-}
-
-/** Throws FAILED_PRECONDITION if the labels turn DNS or the address hook on, and a manager would ignore that as the leader. */
-export function requireDnsRelease(view: StoreView, labels: LabelMap = {}): void {
-  for (const { label } of [SWARM_SETTINGS.dnsProvider, SWARM_SETTINGS.addressHook])
-    if (labels[label] && !view.cluster?.spec.labels?.[label])
-      requireUpgradedManagers(view, label, DNS.release);
-}
-
 function requireDnsSecret({ cluster, secrets }: StoreView, spec: ClusterSpec): void {
   const { dnsSecret: name } = swarmSettingsOf(spec);
   if (name === undefined || name === swarmSettingsOf(cluster?.spec).dnsSecret || secrets.byName(name)) return;
   throw refused(
     `${SWARM_SETTINGS.dnsSecret.label} names the secret ${name}, which does not exist: create it, or run "shoal dns enable --secret-file FILE"`,
   );
-}
-
-function requireUpgradedManagers({ nodes }: StoreView, setting: string, release = '0.4.0'): void {
-  const older = [...nodes.managers.all()]
-    .filter(({ description }) => isOlderEngine(description?.engine.version ?? '', release))
-    .map(({ id, description }) => description?.hostname ?? id);
-  if (older.length === 0) return;
-  throw refused(`${setting} needs Shoal ${release} on all managers: upgrade ${older.join(', ')} first`);
 }
 
 const HOUR_NS = 3_600_000 * NS_PER_MS;

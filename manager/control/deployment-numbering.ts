@@ -4,7 +4,6 @@ import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { servicesOfStack, stackOf } from '../orchestrator/stacks.ts';
 import type { Change, Update } from '../store/changes.ts';
-import { mayWriteTable } from '../store/releases.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { nextDeploymentNumber } from './revisions.ts';
 
@@ -85,10 +84,10 @@ export class DeploymentNumbering {
     return pauseMs <= (isComplete ? LAST_PAUSE_MS_MAX : PAUSE_MS_MAX) ? run : undefined;
   }
 
-  /** Returns no change if the store derives the same number, so that release 0.3.0 can still read the log. */
+  /** Returns no change if the store derives the same number. */
   #correction(serviceId: ServiceId, deployment: number | undefined, changes: readonly Change[]): Change[] {
     const draft = this.#store.draft();
-    if (deployment === undefined || !mayWriteTable('deployment', draft, this.#clock.wallMs())) return [];
+    if (deployment === undefined) return [];
     draft.apply(...changes);
     const derived = draft.revision(serviceId, draft.services.get(serviceId)?.specVersion ?? 0)?.deployment;
     return derived === undefined || derived === deployment

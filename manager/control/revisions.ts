@@ -20,14 +20,8 @@ export interface ServiceRevision extends Omit<JudgedRevision, 'row'> {
   readonly outcome?: string;
   /** The stack's deployment that wrote this spec. For an automatic rollback, the one whose update has failed. */
   readonly deployment?: number;
-  /** The caller who has written this spec, or AUTOMATIC. Absent if a manager ran release 0.3.0 then. */
+  /** The caller who has written this spec, or AUTOMATIC. Absent in revisions from before 0.4.0. */
   readonly author?: string;
-}
-
-/** A service with the spec to go back to. */
-export interface RestoredSpec {
-  readonly service: Service;
-  readonly spec: ServiceSpec;
 }
 
 /** Returns the kept specs of a service and its current one, the oldest first. */
@@ -39,7 +33,7 @@ export function revisionsOf(view: StoreView, service: Service): readonly Service
     const isCurrent = specVersion === service.specVersion;
     const spec = isCurrent ? service.spec : keptSpecOf(row);
     if (spec === undefined) continue;
-    // The store gives a rollback the next number, as it must for managers of release 0.3.0.
+    // The store gives a rollback the next number, but it belongs to the deployment that has failed.
     const deployment = (isRollback ? revisions.at(-1) : row)?.deployment;
     const outcome = isCurrent ? currentUpdateOf(service)?.message : row.outcome;
     const author = row.author ?? (isRollback ? AUTOMATIC : undefined);

@@ -8,12 +8,11 @@ import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
 import { stackOf } from '../orchestrator/stacks.ts';
 import { requestedRollback } from '../orchestrator/updates/stable-revision.ts';
 import type { Change, Expectation } from '../store/changes.ts';
-import { mayWriteTable } from '../store/releases.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { StoreView } from '../store/view.ts';
 import { findService } from './lookup.ts';
 import { overwriteWarnings, refuseOverwrittenChange } from './pending-deployments.ts';
-import { type RestoredSpec, revisionsOf } from './revisions.ts';
+import { revisionsOf } from './revisions.ts';
 import { checkRoutes } from './routes/checks.ts';
 import { checkReplicas } from './service-checks.ts';
 import { checkClusterState, type ServicesModules, specUpdateChanges } from './services.ts';
@@ -81,42 +80,37 @@ export class Rollouts {
   }
 
   /**
-   * Restores earlier specs of several services in one transaction; each then rolls out as a normal update, or as a
-   * rollback if an update would wait for dependencies. Returns warnings. Throws the errors
-   * of Services.update; on an error nothing is changed.
+   * Restores an earlier spec of a service, which then rolls out as a normal update, or as a rollback if an update would wait
+   * for dependencies. Returns warnings. Throws the errors of Services.update; on an error nothing is changed.
    */
-  async restore(targets: readonly RestoredSpec[]): Promise<string[]> {
+  async restore(service: Service, spec: ServiceSpec): Promise<string[]> {
     const { store, mutex, numbering, clock } = this.#modules;
-    const changes = targets.flatMap(({ service, spec }) => [
-      ...specUpdateChanges(store.view(), service, withAllowedScale(spec, service.spec).spec),
+    const { id, version } = service;
+    const scaled = withAllowedScale(spec, service.spec).spec;
+    const changes = [
+      ...specUpdateChanges(store.view(), service, scaled),
       ...this.#withoutWaiting(service, spec),
-    ]);
+    ];
     const attempt = (): Promise<number> => {
-      for (const { service, spec } of targets) refuseOverwrittenChange(store.view(), service, spec);
-      // The services may exchange ports, so each is checked against the others' new specs.
+      const view = store.view();
+      refuseOverwrittenChange(view, service, spec);
       const after = store.draft();
-      for (const change of changes) after.apply(change);
-      const expects = targets.flatMap(({ service: { id, version }, spec }): Expectation[] => {
-        const used = checkClusterState(after, spec, id);
-        checkReplicas(store.view().services.all(), spec, id);
-        return [{ table: 'service', id, version }, ...used];
-      });
-      checkRoutes(store.view(), { written: targets.map(({ spec }) => spec), nowMs: clock.wallMs() });
-      const [first] = targets;
-      if (first === undefined || targets.length > 1) return store.update({ expects, changes });
-      return numbering.write({ id: first.service.id, spec: first.spec, isAlone: true }, { expects, changes });
+      after.apply(...changes);
+      const expects: Expectation[] = [
+        { table: 'service', id, version },
+        ...checkClusterState(after, spec, id),
+      ];
+      checkReplicas(view.services.all(), spec, id);
+      checkRoutes(view, { written: [spec], nowMs: clock.wallMs() });
+      return numbering.write({ id, spec, isAlone: true }, { expects, changes });
     };
     await mutex.run(() => retryOutOfSequence(attempt));
-    return targets.flatMap(({ service, spec }) =>
-      overwriteWarnings(store.view(), service, withAllowedScale(spec, service.spec).spec),
-    );
+    return overwriteWarnings(store.view(), service, scaled);
   }
 
   /** Returns the change that makes the update to a restored spec a rollback, which does not wait for dependencies. */
   #withoutWaiting({ id: serviceId }: Service, spec: ServiceSpec): Change[] {
-    const { store, clock } = this.#modules;
     if (settingsOf(spec).dependsOn === undefined || isJob(spec.mode)) return [];
-    if (!mayWriteTable('deployment', store.view(), clock.wallMs())) return [];
     return [{ kind: 'annotateSpec', serviceId, update: this.#requested() }];
   }
 

@@ -16,7 +16,7 @@ import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-s
 
 /**
  * Unknown or misplaced labels with these prefixes are refused; other labels only cause a warning. A warning is not enough
- * here: `docker stack deploy` hides it for new services, and 0.3.0 managers refuse every update of such a service.
+ * here: `docker stack deploy` hides it for new services.
  */
 const STRICT_NAMES =
   /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|(https?|api|join|hook|restore-test)(\.|$))/;

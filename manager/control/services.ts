@@ -213,7 +213,7 @@ export class Services {
     const { store, clock } = this.#modules;
     return [
       ...serviceSpecWarnings(spec),
-      ...volumeWarnings(store.view(), id, spec, clock.wallMs()),
+      ...volumeWarnings(store.view(), id, spec),
       ...admissionWarnings(store.view(), id, spec),
       ...authWarnings(store.view(), spec),
       ...certificateWarnings(store.view(), spec, clock.wallMs()),

@@ -10,7 +10,6 @@ import { isNamedFolder, type NamedMount, namedMountsOf } from '#proto/types/volu
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import { whySharedNetwork } from '../orchestrator/volumes/operations/failover.ts';
-import { mayWriteTable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 
 /** Limit on the warnings about volumes in one reply. */
@@ -27,13 +26,12 @@ export function checkVolumeLabels({ volume }: Mount): void {
 }
 
 /** Returns a warning for each volume of a service whose data will not behave as its spec suggests. */
-export function volumeWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec, nowMs: number): string[] {
+export function volumeWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec): string[] {
   const mounts = (spec.task.container.mounts ?? []).filter(({ type }) => type === 'volume');
   if (mounts.length === 0 || isJob(spec.mode)) return [];
-  const service = { id, spec, isReadable: mayWriteTable('volume', view, nowMs) };
   const warnings = mounts.flatMap((mount) =>
     isNamedFolder(mount)
-      ? [...namedWarnings(view, service, mount), ...dumpWarnings(mount)]
+      ? [...namedWarnings(view, id, spec, mount), ...dumpWarnings(mount)]
       : anonymousWarnings(spec, mount),
   );
   return [...new Set(warnings)].slice(0, WARNINGS_MAX);
@@ -70,18 +68,7 @@ function anonymousWarnings({ name, mode }: ServiceSpec, { source, target, volume
   ];
 }
 
-interface CheckedService {
-  readonly id: ServiceId;
-  readonly spec: ServiceSpec;
-  /** Every manager can read the rows of volumes. */
-  readonly isReadable: boolean;
-}
-
-function namedWarnings(
-  view: StoreView,
-  { id, spec, isReadable }: CheckedService,
-  mount: NamedMount,
-): string[] {
+function namedWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec, mount: NamedMount): string[] {
   const [first, second] = [1, 2].map((slot) => expandedMount(id, spec, mount, slot));
   if (spec.mode.kind !== 'replicated' || first === undefined) return [];
   const row = view.volumes.get(first.source);
@@ -96,11 +83,7 @@ function namedWarnings(
   const isMarked = spec.labels?.[PLACE_SETTINGS.sharesVolumes.label] !== undefined;
   if (hasSeveral && !isPerSlot && isMarked) return [];
   if (hasSeveral && !isPerSlot) warnings.push(`${subject}: ${sharedName(mount.source)}`);
-  if (isFollowed && !isReadable)
-    warnings.push(
-      `${subject}: tasks do not follow volume ${mount.source} until all managers run Shoal 0.4.0 or later`,
-    );
-  else if (isFollowed && !mount.readOnly && !allowsOverlap && startsFirst(spec))
+  if (isFollowed && !mount.readOnly && !allowsOverlap && startsFirst(spec))
     warnings.push(`${subject}: ${stopsFirst(mount.source)}`);
   const open = onNodeLoss === 'standby' ? whySharedNetwork(view, spec) : undefined;
   if (open !== undefined)

@@ -29,8 +29,6 @@ export interface AgentSessionOpts {
   /** Heartbeat period that the agent must keep. */
   readonly periodMs: number;
   readonly epoch: number;
-  /** True if the agent switches to another manager by itself when this manager reports that it cannot serve it. */
-  readonly movesItself: boolean;
   /** Start of the session, on the liveness clock. */
   readonly beganMs: number;
 }

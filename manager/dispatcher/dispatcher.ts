@@ -60,11 +60,6 @@ export interface DispatcherModules {
 const SWEEP_MS = 1_000;
 /** How long a new session waits for a read barrier. After that it starts from the local store, which may be stale. */
 const BARRIER_MS_MAX = 2_000;
-/**
- * An agent of release 0.3.0 switches managers only when its session ends. While this manager cannot serve such an agent, it
- * ends each new session of the agent after this time.
- */
-const UNSERVED_MS_MAX = 30_000;
 const HELLO_MS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
 /** Size limit of a node's encoded load measurements: twice the most that agents send. */
@@ -132,7 +127,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   async #open(messages: AsyncIterator<AgentMessage>, call: CallInfo): Promise<AgentSession> {
     const nodeId = call.peer?.nodeId;
     if (nodeId === undefined) throw new ShoalError('UNAUTHENTICATED', 'a session needs a certificate');
-    const { description, known, movesItself } = await this.#hello(messages);
+    const { description, known } = await this.#hello(messages);
     this.#checkRelease(description);
     const isCurrent = await this.#barrier.pass(BARRIER_MS_MAX);
     call.signal.throwIfAborted();
@@ -144,7 +139,6 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       addr: nodeAddr(call.peerAddr, description),
       periodMs: this.#modules.periodMs(),
       epoch: this.#modules.store.view().cluster?.epoch ?? 0,
-      movesItself,
       beganMs: this.#modules.livenessClock.nowMs(),
     };
     const session: AgentSession = new AgentSession(opts, description, {
@@ -161,8 +155,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     // Complete assignments can have 10,000 rows, and must not delay the welcome of other agents.
     else this.#wakeQueue.paced(session);
     const { reporter } = this.#modules;
-    if (movesItself)
-      session.setCannotServe(isCurrent ? reporter.contact.reasonToLeave() : reporter.contact.reasonToAvoid());
+    session.setCannotServe(isCurrent ? reporter.contact.reasonToLeave() : reporter.contact.reasonToAvoid());
     reporter.changed(nodeId);
     this.#modules.log.info('agent session started', {
       node: nodeId,
@@ -330,18 +323,13 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
 
   /** Tells the agents to switch to another manager while this manager cannot serve them. */
   #releaseAgents(): void {
-    const { reporter, sessions, livenessClock, log } = this.#modules;
+    const { reporter, sessions, log } = this.#modules;
     const reason = reporter.contact.reasonToLeave();
     const hasChanged = this.#canServe !== (reason === undefined);
     this.#canServe = reason === undefined;
     if (hasChanged && reason !== undefined) log.warn('this manager cannot serve its agents', { reason });
     else if (hasChanged) log.info('this manager serves agents again');
-    for (const session of sessions.all()) {
-      const { movesItself, beganMs } = session.opts;
-      if (movesItself) session.setCannotServe(reason);
-      else if (reason !== undefined && (hasChanged || livenessClock.nowMs() - beganMs >= UNSERVED_MS_MAX))
-        session.end(new ShoalError('UNAVAILABLE', reason));
-    }
+    for (const session of sessions.all()) session.setCannotServe(reason);
   }
 
   /** Ends the sessions of agents whose heartbeats stopped, or that must send them more often now. */

@@ -25,7 +25,7 @@ export interface NodeReport {
 /** A manager's report of its agents to the leader. Nodes that it does not name are unchanged. */
 export interface ManagerReport {
   readonly managerId: NodeId;
-  /** A random number that changes with each start of the manager. Older releases send 0. */
+  /** A random number that changes with each start of the manager. */
   readonly process: number;
   /** Data-plane version applied by every node of this manager for which no other version was reported. */
   readonly appliedVersion: number;

@@ -217,8 +217,7 @@ export class Reporter implements AsyncDisposable {
     const client = dialer.client('LeaderReports', leader.controlAddr, 'manager');
     const askedAtMs = clock.monotonicMs();
     const reply = await client.report(reportToWire(report), { signal });
-    if (reply.storeTimeMs > 0 && !consensus.leadership().leading)
-      storeClock?.follow(reply.storeTimeMs, askedAtMs);
+    if (!consensus.leadership().leading) storeClock?.follow(reply.storeTimeMs, askedAtMs);
     return reply;
   }
 }

@@ -117,7 +117,7 @@ function controlOfObjects(opts: ServicesOpts, modules: ControlModules & Services
     services: new Services(opts, modules),
     rollouts,
     lifecycle: new Lifecycle(modules),
-    stackRollbacks: new StackRollbacks({ ...modules, rollouts }),
+    stackRollbacks: new StackRollbacks(modules),
     deployments: new Deployments(opts, modules),
     restoreTests: new RestoreTests(modules),
     networks: new Networks(modules),

@@ -8,7 +8,6 @@ import { portOfTask, whyNoPort } from '#proto/types/ingress/task-target.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { INGRESS_SETTINGS, splitRouteLabel } from '#proto/types/settings/http-table.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { isOlderEngine } from '#proto/types/version.ts';
 import { certificateStatus } from '../control/certificates/status.ts';
 import { RouteFiles } from '../control/routes/files.ts';
 import { authProblemOf } from '../control/routes/forward-auth.ts';
@@ -187,12 +186,8 @@ export class IngressNodes {
   }
 }
 
-function whyAbsent({ status, description }: Node): string | undefined {
-  if (status.state === 'down') return 'down, so requests to its address may fail';
-  const { since } = INGRESS_SETTINGS.ingressNodes;
-  return isOlderEngine(description?.engine.version ?? '', since)
-    ? `routes need Shoal ${since} or later`
-    : undefined;
+function whyAbsent({ status }: Node): string | undefined {
+  return status.state === 'down' ? 'down, so requests to its address may fail' : undefined;
 }
 
 function nodesText(names: readonly string[]): string {

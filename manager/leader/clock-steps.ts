@@ -1,7 +1,6 @@
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { ChangeOf } from '../store/changes.ts';
-import { managersRun } from '../store/releases.ts';
 import type { ReplicatedStore } from '../store/store.ts';
 import type { StoreClock } from '../store/store-clock.ts';
 import type { StoreView } from '../store/view.ts';
@@ -53,7 +52,7 @@ export class ClockSteps {
     const { store, log } = this.#modules;
     try {
       if (store.view().tasks.size > TASKS_MAX) throw new Error(`there are more than ${TASKS_MAX} tasks`);
-      await store.update({ changes: [maybeWithReboots(shift, store.view())] });
+      await store.update({ changes: [{ ...shift, withReboots: true }] });
       log.warn('the clock has changed, stored times were shifted', { byMs: shift.byMs });
     } catch (err) {
       log.warn('the clock has changed, and stored times cannot be shifted', { byMs: shift.byMs, err });
@@ -76,12 +75,6 @@ export function shiftOutOfFuture(
   const pastMs = newest(times.filter((atMs) => atMs < Math.min(nowMs, startedAtMs)));
   const keepsOrder = times.every((atMs) => atMs <= nowMs || atMs + byMs > pastMs);
   return { kind: 'shiftTimes', byMs, afterMs: keepsOrder ? nowMs : 0 };
-}
-
-/** The flag is set only if needed, because no manager can return to release 0.5.0 while the log has it. */
-function maybeWithReboots(shift: Shift, view: StoreView): Shift {
-  const hasReboot = [...view.nodes.all()].some(({ reboot }) => reboot !== undefined);
-  return hasReboot && managersRun(view, '0.6.0') ? { ...shift, withReboots: true } : shift;
 }
 
 function newest(times: readonly number[]): number {

@@ -6,7 +6,6 @@ import type { Service } from '#proto/types/objects.ts';
 import { isPlacedByMemory } from '#scheduler/memory.ts';
 import { type Extreme, nextEstimate, type Reading, withReading } from '../orchestrator/memory-estimates.ts';
 import type { Change } from '../store/changes.ts';
-import { mayWriteTable } from '../store/releases.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import type { Duty } from './duty.ts';
 
@@ -35,13 +34,11 @@ export class MemoryEstimator implements Duty {
   }
 
   async step(): Promise<number> {
-    const { store, clock } = this.#modules;
+    const { store } = this.#modules;
     const view = store.view();
     const changes = this.#dropRemoved(view);
-    // A stored estimate keeps managers from returning to release 0.5.0, so a cluster that needs none gets none.
     const isNeeded = Iterator.from(view.services.all()).some((service) => usesEstimates(view, service));
-    if (isNeeded && mayWriteTable('memoryEstimate', view, clock.wallMs()))
-      changes.push(...(await this.#estimate(view)));
+    if (isNeeded) changes.push(...(await this.#estimate(view)));
     if (changes.length > 0) await store.update({ changes: changes.slice(0, CHANGES_MAX) });
     return EVERY_MS;
   }

@@ -7,7 +7,6 @@ import { pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeLoads } from '#scheduler/node-loads.ts';
 import { type Pin, type Placement, place } from '#scheduler/place.ts';
 import { blockedTaskChange, type Change } from '../store/changes.ts';
-import { mayWriteTable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, Plan } from './controller.ts';
 import { withJoins } from './dependencies/join-pins.ts';
@@ -27,7 +26,7 @@ import { isUnused } from './volumes/unused.ts';
 export const scheduleController: Controller = {
   name: 'schedule',
   plan(view, { nowMs, scope, usage }) {
-    const pending = pendingTasks(view, scope.services).filter((task) => !awaitsRecords(view, task, nowMs));
+    const pending = pendingTasks(view, scope.services).filter((task) => !awaitsRecords(view, task));
     if (pending.length === 0) return EMPTY_PLAN;
     const { free, pins, held } = applyPins(view, pending);
     const loads = new NodeLoads(view.nodes.all(), usage, view.memoryEstimates);
@@ -40,11 +39,10 @@ export const scheduleController: Controller = {
 };
 
 /** Whether the row of a task's volume does not list its service yet, because the pass has reached its limit of changes. */
-function awaitsRecords(view: StoreView, task: Task, nowMs: number): boolean {
-  const isRecorded = mountsOf(view, task).every(({ source }) =>
+function awaitsRecords(view: StoreView, task: Task): boolean {
+  return !mountsOf(view, task).every(({ source }) =>
     view.volumes.get(source)?.users.some(({ serviceId }) => serviceId === task.serviceId),
   );
-  return !isRecorded && mayWriteTable('volume', view, nowMs);
 }
 
 /** Separates the tasks that their volumes or hosts make wait from those that may be placed. */

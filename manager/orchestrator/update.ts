@@ -41,7 +41,6 @@ import {
   rollbackTarget,
   stableVersionOf,
   withoutStableRevision,
-  withStableRevision,
 } from './updates/stable-revision.ts';
 import { type AwaitedMove, awaitedMoveOf } from './volumes/operations/update-moves.ts';
 
@@ -75,7 +74,7 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
   const continued = { ...status, targetVersion: specVersion };
   const next = isRollback(status)
     ? continued
-    : withStableRevision(state, continued, stableVersionOf(state, status));
+    : { ...continued, stableVersion: stableVersionOf(state, status) };
   const pause = isUpdating(state.service)
     ? undefined
     : state.view.revision(state.service.id, status.targetVersion)?.verdict;
@@ -253,7 +252,7 @@ function completed(
     : { ...status, state: 'completed', message: `update completed${but}` };
   return ranWell(verdict)
     ? withoutStableRevision(ended)
-    : withStableRevision(state, ended, stableVersionOf(state, status));
+    : { ...ended, stableVersion: stableVersionOf(state, status) };
 }
 
 /**

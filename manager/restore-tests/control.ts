@@ -2,11 +2,8 @@ import type { RestoreTestRequest } from '#proto/api/restore-tests.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { refused } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
-import { RESTORE_TESTS } from '#proto/types/volumes/restore-test.ts';
-import { managersRun } from '../store/releases.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store } from '../store/view.ts';
-import { wholeOf } from '../store/view.ts';
 import { checkTestable, newRun, putTest, updateOf } from './plan/requests.ts';
 
 interface RestoreTestsModules {
@@ -30,8 +27,6 @@ export class RestoreTests {
       const row = view.restoreTests.get(stack);
       if (request.ID && [row?.run?.id, row?.last?.id].includes(request.ID)) return request.ID;
       checkTestable({ view, stack });
-      if (!managersRun(wholeOf(view), RESTORE_TESTS.release))
-        throw refused(`restore tests need Shoal ${RESTORE_TESTS.release} on all managers: upgrade them`);
       const run = newRun({ view, stack }, request, { random, nowMs: Math.floor(clock.wallMs()) });
       await store.update(updateOf({ view, stack }, [putTest({ ...row, id: stack, run })]));
       return run.id;

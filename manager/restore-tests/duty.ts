@@ -4,11 +4,9 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { TestRun } from '#proto/types/volumes/restore-test.ts';
-import { RESTORE_TESTS } from '#proto/types/volumes/restore-test.ts';
 import type { DutyModules } from '../leader/duty.ts';
 import { runDuty } from '../leader/duty.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
-import { managersRun } from '../store/releases.ts';
 import type { Store, StoreEvent } from '../store/view.ts';
 import type { CatalogModules } from '../volumes/restores/catalog.ts';
 import { readCatalog } from '../volumes/restores/catalog.ts';
@@ -38,7 +36,7 @@ export function keepRestoresTested(modules: TesterModules, signal: AbortSignal):
   const step = async (): Promise<number> => {
     const view = modules.store.view();
     let waitMs = Infinity;
-    for (const stack of managersRun(view, RESTORE_TESTS.release) ? testedStacksOf(view) : [])
+    for (const stack of testedStacksOf(view))
       waitMs = Math.min(waitMs, await takeStep(stack, electedMs, modules, signal));
     return waitMs;
   };

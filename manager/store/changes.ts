@@ -113,7 +113,7 @@ export type Change =
   | { readonly kind: 'releaseTask'; readonly taskId: TaskId }
   | { readonly kind: 'allocateService'; readonly serviceId: ServiceId; readonly endpoint: Endpoint }
   | { readonly kind: 'setUpdateStatus'; readonly serviceId: ServiceId; readonly update: UpdateStatus }
-  /** Stores the verdict on a revision, whose version stays. Managers of releases before 0.5.0 skip this change. */
+  /** Stores the verdict on a revision, whose version stays. */
   | {
       readonly kind: 'setVerdict';
       readonly serviceId: ServiceId;
@@ -198,7 +198,7 @@ export type Change =
       readonly kind: 'shiftTimes';
       readonly byMs: number;
       readonly afterMs: number;
-      /** Also shifts the steps of reboots. Release 0.5.0 does not, and a log must give the same state on all managers. */
+      /** Also shifts the steps of reboots. Absent only in old log entries, whose replay must give the same state as before. */
       readonly withReboots?: boolean;
     }
   /** Sets the user's settings of a node and its specVersion; status, role and description stay. */

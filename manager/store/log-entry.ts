@@ -1,21 +1,8 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { ACCESS } from '#proto/convert/access/caller.ts';
-import { REVISIONS } from '#proto/convert/cluster.ts';
 import { deploymentStatus } from '#proto/convert/deployment.ts';
 import { ipamConfigs } from '#proto/convert/network.ts';
 import { managerStatus, nodeDescription, nodeRole, nodeSpec, nodeStatus } from '#proto/convert/node.ts';
-import {
-  DEPLOYMENTS,
-  endpoint,
-  jobSchedule,
-  REBALANCING,
-  SCALING,
-  SLEEP,
-  STOPS,
-  serviceSpec,
-  updateStatus,
-  verdict,
-} from '#proto/convert/service.ts';
+import { endpoint, jobSchedule, serviceSpec, updateStatus, verdict } from '#proto/convert/service.ts';
 import {
   type Converter,
   flag,
@@ -24,7 +11,6 @@ import {
   list,
   messageConverter,
   optional,
-  since,
   text,
   uint32,
   uint64,
@@ -35,7 +21,7 @@ import type * as wire from '#proto/gen/shoal.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import type { DeploymentId } from '#proto/types/deployment.ts';
 import type { AttachmentId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
-import { isOlder, type Need, newestNeed, SHOAL_VERSION } from '#proto/types/version.ts';
+import { isOlder, type Need, newestNeed, PREVIOUS_VERSION, SHOAL_VERSION } from '#proto/types/version.ts';
 import {
   type Change,
   type ChangeOf,
@@ -53,7 +39,7 @@ import { perTable, SCHEMA, sinceTable } from './schema.ts';
  */
 const FORMAT = 1;
 const PART_FORMAT = 2;
-/** Like `FORMAT`, for transactions that name the oldest release that can read them. Release 0.1.0 refuses this format. */
+/** Like `FORMAT`, for transactions that name the oldest release that can read them. */
 const FORMAT_WITH_RELEASE = 3;
 
 /** A transaction in the log, with its serial number and the id of the proposer that waits for its outcome. */
@@ -87,7 +73,7 @@ const putService = messageConverter<PutService, Pick<wire.Service, keyof PutServ
   id: serviceId,
   spec: serviceSpec,
   pendingDelete: optional(flag),
-  isConfined: optional(since(ACCESS, flag)),
+  isConfined: optional(flag),
 }) as Converter<PutService, wire.Service>;
 
 /** Converts a change whose only field is the protobuf message itself. */
@@ -119,7 +105,7 @@ const bodies: Bodies<Kind> = {
     desired: desiredState,
     startAfterMs: optional(uint64),
     attempt: optional(uint32),
-    specVersion: optional(since(REVISIONS, uint64)),
+    specVersion: optional(uint64),
   }),
   allocateTask: messageConverter('allocate task', { taskId, networks: networkAttachments }),
   assignTask: messageConverter('assign task', { taskId, nodeId, joinedTaskId }),
@@ -131,25 +117,19 @@ const bodies: Bodies<Kind> = {
   rollBackService: messageConverter('roll back service', {
     serviceId,
     update: optional(updateStatus),
-    specVersion: optional(since(REVISIONS, uint64)),
+    specVersion: optional(uint64),
   }),
-  annotateSpec: since(
-    DEPLOYMENTS,
-    messageConverter('annotate spec', {
-      serviceId,
-      deployment: optional(uint64),
-      author: optional(text),
-      withoutRun: optional(flag),
-      update: optional(updateStatus),
-    }),
-  ),
-  scaleService: since(
-    SCALING,
-    messageConverter('scale service', { serviceId, replicas: uint64, reason: text }),
-  ),
-  setRebalancing: since(REBALANCING, messageConverter('set rebalancing', { serviceId, on: flag })),
-  setStopped: since(STOPS, messageConverter('set stopped', { serviceId, on: flag })),
-  setAsleep: since(SLEEP, messageConverter('set asleep', { serviceId, on: flag })),
+  annotateSpec: messageConverter('annotate spec', {
+    serviceId,
+    deployment: optional(uint64),
+    author: optional(text),
+    withoutRun: optional(flag),
+    update: optional(updateStatus),
+  }),
+  scaleService: messageConverter('scale service', { serviceId, replicas: uint64, reason: text }),
+  setRebalancing: messageConverter('set rebalancing', { serviceId, on: flag }),
+  setStopped: messageConverter('set stopped', { serviceId, on: flag }),
+  setAsleep: messageConverter('set asleep', { serviceId, on: flag }),
   setJobSchedule: messageConverter('set job schedule', { serviceId, schedule: optional(jobSchedule) }),
   allocateNetwork: messageConverter('allocate network', {
     networkId,
@@ -170,19 +150,16 @@ const bodies: Bodies<Kind> = {
     certificateKey: optional(text),
   }),
   setNodeSpec: messageConverter('set node spec', { nodeId, spec: nodeSpec }),
-  setDeploymentStatus: since(
-    DEPLOYMENTS,
-    messageConverter('set deployment status', { deploymentId: id<DeploymentId>(), status: deploymentStatus }),
-  ),
-  keepRevisions: since(REVISIONS, messageConverter('keep revisions', {})),
-  shiftTimes: since(
-    { release: '0.4.0', what: 'times that were shifted after a step of the clock' },
-    messageConverter('shift times', {
-      byMs: int64,
-      afterMs: uint64,
-      withReboots: optional(since({ release: '0.6.0', what: 'the shifted times of reboots' }, flag)),
-    }),
-  ),
+  setDeploymentStatus: messageConverter('set deployment status', {
+    deploymentId: id<DeploymentId>(),
+    status: deploymentStatus,
+  }),
+  keepRevisions: messageConverter('keep revisions', {}),
+  shiftTimes: messageConverter('shift times', {
+    byMs: int64,
+    afterMs: uint64,
+    withReboots: optional(flag),
+  }),
   delete: messageConverter('delete', {
     table: word('table', deletable),
     id: text,
@@ -252,7 +229,7 @@ function isEssential(each: Change): each is Essential {
 const HEADER = encode('LogEntry', { format: FORMAT });
 
 /**
- * Returns the newest feature that the changes use, with the release that it needs; undefined if all releases can read them.
+ * Returns the newest feature that the changes use, with the release that it needs; undefined if the previous release can read them.
  */
 export function releaseNeededByChanges(changes: readonly Change[]): Need | undefined {
   return newestNeed(changes.filter(isEssential).map((each) => change.needOf?.(each)));
@@ -264,12 +241,8 @@ export function releaseNeededByChanges(changes: readonly Change[]): Need | undef
  */
 export function encodeTransaction(value: LoggedTransaction): Uint8Array {
   const message = transaction.toWire(value);
-  const need = releaseNeededByChanges(value.changes);
-  if (need === undefined) return encode('LogEntry', { transactions: [message] });
-  return encode('LogEntry', {
-    format: FORMAT_WITH_RELEASE,
-    transactions: [{ ...message, needs: need.release }],
-  });
+  const needs = releaseNeededByChanges(value.changes)?.release ?? PREVIOUS_VERSION;
+  return encode('LogEntry', { format: FORMAT_WITH_RELEASE, transactions: [{ ...message, needs }] });
 }
 
 /** Returns the encoded size of the largest change, in bytes. */

@@ -11,14 +11,16 @@ import {
 } from '#proto/types/version.ts';
 import { type Change, replacedRow, type Transaction } from './changes.ts';
 import { releaseNeededByChanges } from './log-entry.ts';
-import { ROW_CONVERTERS, SCHEMA, TABLES, type TableName } from './schema.ts';
+import { ROW_CONVERTERS, SCHEMA, TABLES } from './schema.ts';
 import type { ReadonlyTables, StoreView } from './view.ts';
 
 /*
  * Compatibility between releases of Shoal that run in one cluster during an upgrade. `since()` in the converters of
- * proto/convert marks values that older releases cannot read. The leader refuses changes with such values until all nodes
- * that read them are upgraded. Log entries and snapshots with such values name the oldest release that can read them.
+ * proto/convert marks values that the previous release cannot read. The leader refuses changes with such values until all nodes
+ * that read them are upgraded. Log entries, and snapshots with such values, name the oldest release that can read them.
  */
+
+type NeedOf = typeof releaseNeededByChanges;
 
 /** Limit on the nodes that an error message lists. */
 const NAMES_MAX = 5;
@@ -31,7 +33,7 @@ const RETURN_MS_MAX = 3_600_000;
 
 /**
  * Throws FAILED_PRECONDITION if a node that will receive the changes runs a release too old to read them. Managers receive
- * all changes; a manager that went down recently counts too. Workers receive services and root certificates. `leader` is not
+ * all changes; a manager that went down recently counts too. Workers receive services and the cluster's row. `leader` is not
  * checked: it runs this code, even if its stored description still names an older release.
  */
 export function refuseUnreadable(
@@ -48,9 +50,10 @@ export function whyUnreadable(
   { changes, atMs }: Pick<Transaction, 'changes' | 'atMs'>,
   view: StoreView,
   leader?: NodeId,
+  needOf: NeedOf = releaseNeededByChanges,
 ): ShoalError | undefined {
-  const added = changes.filter((change) => addsNeed(change, view));
-  const need = releaseNeededByChanges(added);
+  const added = changes.filter((change) => addsNeed(change, view, needOf));
+  const need = needOf(added);
   if (need === undefined) return undefined;
   const reachesAll = added.some(waitsForAllNodes);
   const removed = new Set(
@@ -65,28 +68,17 @@ export function whyUnreadable(
       !removed.has(node.id) &&
       (reachesAll || (node.manager !== undefined && !demoted.has(node.id))) &&
       mayRead(node, atMs) &&
-      // A node that has not described itself yet counts as current.
-      isOlderEngine(node.description?.engine.version ?? '', need.release),
+      !runsRelease(node, need.release),
   );
   return old.length > 0 ? unreadable(need, old) : undefined;
 }
 
-/**
- * Whether every manager can read the rows of a table. Controllers must plan no such row before, because its refusal would
- * fail the whole pass.
- */
-export function mayWriteTable(table: TableName, { nodes }: StoreView, nowMs: number): boolean {
-  const need = SCHEMA[table].since;
-  const isTooOld = (node: Node): boolean =>
-    need !== undefined && isOlderEngine(node.description?.engine.version ?? '', need.release);
-  return ![...nodes.managers.all()].some((node) => isTooOld(node) && mayRead(node, nowMs));
+/** Whether a node runs this release or a later one. A node that has not described itself yet counts as current. */
+function runsRelease(node: Node, release: string): boolean {
+  return !isOlderEngine(node.description?.engine.version ?? '', release);
 }
 
-/** Whether a node runs this release or a later one. */
-export function runsRelease(node: Node | undefined, release: string): boolean {
-  return !isOlderEngine(node?.description?.engine.version ?? '', release);
-}
-
+/** Controllers plan no marked value before this holds, because its refusal would fail the whole pass. */
 export function managersRun({ nodes }: Pick<StoreView, 'nodes'>, release: string): boolean {
   return [...nodes.managers.all()].every((node) => runsRelease(node, release));
 }
@@ -124,7 +116,7 @@ export function refuseOldManager(engineVersion: string, name: string, view: Stor
   );
 }
 
-/** Yields for each row the release that it needs, if any. Skips tables that all releases can read. */
+/** Yields for each row the release that it needs, if any. Skips tables without marks. */
 export function* needsOfRows(tables: ReadonlyTables): Generator<Need | undefined> {
   for (const table of TABLES) {
     const converter = ROW_CONVERTERS[table];
@@ -143,11 +135,11 @@ function mayRead({ manager, status }: Node, nowMs: number): boolean {
 }
 
 /** Whether the change needs a newer release than the stored row that it replaces. */
-function addsNeed(change: Change, view: StoreView): boolean {
-  const need = releaseNeededByChanges([change]);
+function addsNeed(change: Change, view: StoreView, needOf: NeedOf): boolean {
+  const need = needOf([change]);
   if (need === undefined) return false;
   const stored = storedAs(change, view);
-  const storedNeed = stored && releaseNeededByChanges([stored]);
+  const storedNeed = stored && needOf([stored]);
   return storedNeed === undefined || isOlder(storedNeed.release, need.release);
 }
 

@@ -5,7 +5,6 @@ import type { Consensus, RaftLog } from '../consensus/consensus.ts';
 import type { Update } from './changes.ts';
 import type { StoreMachine } from './machine.ts';
 import { Proposer, type ProposerOpts } from './proposer.ts';
-import { mayWriteTable } from './releases.ts';
 import { StoreClock } from './store-clock.ts';
 import type { Draft, EventBatch, Store, StoreCopy, StoreView } from './view.ts';
 
@@ -62,9 +61,7 @@ export class ReplicatedStore implements Store, AsyncDisposable {
 
   update({ expects = [], changes, author }: Update): Promise<number> {
     const atMs = Math.floor(this.clock.wallMs());
-    // A manager of release 0.3.0 would drop the author, and keep another history than the others.
-    const isKept = author !== undefined && mayWriteTable('deployment', this.view(), atMs);
-    const transaction = { atMs, expects, changes, ...(isKept && { author }) };
+    const transaction = { atMs, expects, changes, ...(author !== undefined && { author }) };
     return this.#timed(this.#writeSeconds, () => this.#proposer.submit(transaction));
   }
 

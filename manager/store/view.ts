@@ -35,7 +35,7 @@ export interface StoreView extends ReadonlyTables {
   /** Returns the revisions of a service, the oldest first. */
   revisionsOf(serviceId: ServiceId): readonly Revision[];
   /**
-   * Returns the newest feature that a revision uses, with the release that it needs; undefined if all releases can read it.
+   * Returns the newest feature that a revision uses, with the release that it needs; undefined if the previous release can read it.
    */
   needOf(revision: Revision): Need | undefined;
   /**

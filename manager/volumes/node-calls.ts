@@ -15,7 +15,6 @@ import { changeOnLeader } from '../api/leader-change.ts';
 import { type ClusterApiModules, requireManager } from '../api/manager.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
 import { mayDepart } from '../orchestrator/volumes/operations/departure.ts';
-import { refuseUnreadable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 import type { NodeRuns } from './backups/connections.ts';
 import { PartLookups } from './backups/part-lookups.ts';
@@ -40,8 +39,6 @@ export function volumeService(modules: Modules & PartsModules): Implementation<'
       const atMs = modules.clock.wallMs();
       const { changes } = planReport(view, body, atMs);
       if (changes.length === 0) return {};
-      // A leader of an older release would only answer "page not found".
-      refuseUnreadable({ changes, atMs }, view, manager.nodeId);
       // This manager has authenticated the node, and makes the change with its own rights.
       await changeOnLeader(api, { caller: ADMINISTRATOR, method: 'POST', target: '/volume-reports', body });
       return {};

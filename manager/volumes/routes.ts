@@ -2,14 +2,13 @@ import type { IncomingMessage } from 'node:http';
 import type { MergeReply, SentFiles } from '#proto/api/node.ts';
 import { implement } from '#proto/api/routes.ts';
 import type { MergedView, StartedView, VolumeView } from '#proto/api/volumes.ts';
-import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { BYTE_RATE } from '#proto/types/settings/value-types.ts';
-import { MANIFEST_RELEASE } from '#proto/types/volumes/folders.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
 import type { NodeCallModules, NodeRequest } from '../api/node-call.ts';
@@ -17,7 +16,6 @@ import { callNode, nameOf, wholeBody } from '../api/node-call.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { mergeOf } from '../orchestrator/volumes/merge.ts';
 import { type ForceRequest, findVolume, type Started } from '../orchestrator/volumes/operations/requests.ts';
-import { runsRelease } from '../store/releases.ts';
 import { type StoreView, wholeOf } from '../store/view.ts';
 import type { Volumes } from './control.ts';
 import { requireNoPlainWriters, surveyedWriters } from './plain-writers.ts';
@@ -187,8 +185,6 @@ async function sentFilesOf(
   const nodeId = data?.nodeId ?? copies.find(({ folder }) => folder)?.nodeId;
   const node = nodeId && wholeOf(view).nodes.get(nodeId);
   if (!node) return { Tracked: [], Untracked: [], Left: [] };
-  if (!runsRelease(node, MANIFEST_RELEASE))
-    throw new ShoalError('NOT_IMPLEMENTED', `upgrade node ${nameOf(node)} to Shoal ${MANIFEST_RELEASE}`);
   const asked = {
     caller: ADMINISTRATOR,
     signal,

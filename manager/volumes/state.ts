@@ -3,7 +3,7 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
-import { dataLossOf, lossOf, upgradeNeededBy } from '../orchestrator/volumes/operations/nodes.ts';
+import { dataLossOf, lossOf } from '../orchestrator/volumes/operations/nodes.ts';
 import { majorOutcomesOf } from '../orchestrator/volumes/operations/operation.ts';
 import { waysOutOf } from '../orchestrator/volumes/recovery.ts';
 import { isSplit } from '../orchestrator/volumes/sharing.ts';
@@ -38,8 +38,6 @@ function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeD
   if (loss !== undefined) return { State: 'node down', Message: `${loss}: bring it back, or ${waysOut}` };
   const failure = dataLossOf(view, nodeId);
   if (failure !== undefined) return { State: 'missing', Message: `${failure}: repair it, or ${waysOut}` };
-  const upgrade = upgradeNeededBy(view, nodeId);
-  if (upgrade !== undefined) return { State: state, Message: `it cannot move or be backed up: ${upgrade}` };
   if (state === 'found' || dataFolderOf(volume) !== undefined || isJustCommitted(volume, nowMs))
     return { State: state };
   const found = `node ${nodeNameOf(view.nodes, nodeId)} has no directory with this generation of the data`;

@@ -26,7 +26,7 @@ import { countedUsage } from '../leader/usage-counters.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../orchestrator/volumes/operations/backup-schedule.ts';
-import { hasData, whyNotLoaded } from '../orchestrator/volumes/operations/begin.ts';
+import { whyNotLoaded } from '../orchestrator/volumes/operations/begin.ts';
 import { whyLoadWaits } from '../orchestrator/volumes/operations/load-tasks.ts';
 import { nodeLossPolicyOf } from '../orchestrator/volumes/operations/lost-nodes.ts';
 import {
@@ -35,7 +35,7 @@ import {
   settingLabelsOf,
   settingsOfVolume,
 } from '../orchestrator/volumes/operations/operation.ts';
-import { getsStandby, standbyObstacleOf } from '../orchestrator/volumes/operations/standby.ts';
+import { getsStandby } from '../orchestrator/volumes/operations/standby.ts';
 import { isOlderThanStop } from '../orchestrator/volumes/operations/standby-writers.ts';
 import { whyStopWaits } from '../orchestrator/volumes/operations/stop.ts';
 import { recoveryOf, restorableBackupOf } from '../orchestrator/volumes/recovery.ts';
@@ -157,8 +157,7 @@ function outcomeView(view: StoreView, outcome: VolumeOutcome): OutcomeView {
 function standbyView(view: StoreView, volume: Volume): StandbyView {
   const { standby, operation } = volume;
   const last = outcomeOf(volume, 'standby');
-  const error =
-    (hasData(volume) && standbyObstacleOf(view, volume)) || (last?.failures ? last.error : undefined);
+  const error = last?.failures ? last.error : undefined;
   return {
     ...(standby && {
       Node: nodeNameOf(view.nodes, standby.nodeId),

@@ -23,16 +23,16 @@ export interface LoginView extends IdentityView {
   readonly Authority: string;
   /** The port may show a certificate of a public CA. */
   readonly HasPublicCertificate: boolean;
-  /** HOST:PORT of the port's hosts and of all managers. Absent before 0.5.0. */
+  /** HOST:PORT of the port's hosts and of all managers. */
   readonly Managers?: readonly string[];
 }
 
 export interface WhoamiView extends IdentityView {
-  /** HOST:PORT of the port's hosts and of all managers. Absent before 0.6.0. */
+  /** HOST:PORT of the port's hosts and of all managers. */
   readonly Managers?: readonly string[];
   /** For an administrator: the managers' labels `shoal.ssh`. */
   readonly SshAddresses?: readonly string[];
-  /** With `cluster`. Absent before 0.6.0. */
+  /** With `cluster`. */
   readonly Cluster?: ClusterIdentityView;
 }
 
@@ -182,9 +182,9 @@ export const ACCESS_ROUTES = {
     body: { LifetimeSeconds?: number; Reset?: boolean };
     reply: CodeView;
   }>('administer'),
-  /** Lists what ends with a user, or with a person `sso:NAME`. The user may be removed already. Since 0.7.0. */
+  /** Lists what ends with a user, or with a person `sso:NAME`. The user may be removed already. */
   'GET /shoal/access/users/{name}/holdings': operation<{ reply: readonly HoldingView[] }>('administer'),
-  /** Gives the tokens and task sockets that a user has made to the user `To`, who must have their roles. Since 0.7.0. */
+  /** Gives the tokens and task sockets that a user has made to the user `To`, who must have their roles. */
   'POST /shoal/access/users/{name}/hand-over': operation<{ body: { To: string } }>('administer'),
   /** Removes a user, or a person `sso:NAME`, and ends their logins, tokens, invitations and task sockets. */
   'DELETE /shoal/access/users/{name}': operation('administer'),

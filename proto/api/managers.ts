@@ -89,7 +89,7 @@ export interface BackupHeader {
   /** Greater than all Raft ids used in the original group. */
   readonly NextRaftID: number;
   readonly Counts: Readonly<Record<'Nodes' | 'Services' | 'Networks' | 'Tasks', number>>;
-  /** Whether the data of secrets is in the backup. Absent for a cluster without secrets. Only releases before 0.7.0 left it out. */
+  /** Whether the data of secrets is in the backup. Absent for a cluster without secrets. Only an old backup may lack it. */
   readonly Secrets?: 'included' | 'left out';
 }
 

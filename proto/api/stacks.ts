@@ -92,7 +92,7 @@ export interface DeploymentRequest extends StackJson {
   readonly Expires?: number;
   /** The stack expires, and is refused if it uses anything of another one. */
   readonly Preview?: PreviewJson;
-  /** The deployment is refused if it would undo a removal or a deployment that started later. Needs 0.6.0 on all managers. */
+  /** The deployment is refused if it would undo a removal or a deployment that started later. */
   readonly Baseline?: StackBaseline;
 }
 
@@ -116,7 +116,6 @@ export interface PreviewJson {
 
 /** The response of POST /shoal/stacks/{name}/plan. With `Problems`, a deployment would be refused. */
 export interface StackPlanView extends Omit<PlanView, 'Replies'> {
-  /** Absent in replies of release 0.4.0. */
   readonly Stack?: string;
   readonly Problems: readonly StackProblem[];
   /** The fields that change, by the full name of the service. */
@@ -135,7 +134,7 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly WithoutBackup?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
   readonly Dangers: readonly StackProblem[];
-  /** The services of `PullPolicies` whose images were found. Absent without policies, and while a manager runs a release before 0.6.0. */
+  /** The services of `PullPolicies` whose images were found. Absent without policies. */
   readonly FoundByPolicy?: readonly string[];
   /** Those of `Warnings` that have another level than `warning`. Absent if there is none. */
   readonly Notices?: readonly Notice[];
@@ -306,8 +305,7 @@ export interface StackProblem {
 }
 
 /**
- * The label in which `shoal deploy` records what a service's images were built from. Only the client reads its value. It is no
- * `shoal.*` label, which a leader of an older release would refuse.
+ * The label in which `shoal deploy` records what a service's images were built from. Only the client reads its value.
  */
 export const SOURCES_LABEL = 'internal.shoal.sources';
 
@@ -349,7 +347,7 @@ export interface StackRollbackView {
   /** The ids of the services that have got another spec. */
   readonly Services: readonly string[];
   readonly Restores: number;
-  /** The deployment that carries out the rollback. There is none while a manager runs release 0.3.0. */
+  /** The deployment that carries out the rollback. */
   readonly Deployment?: number;
   readonly Warnings: readonly string[];
 }
@@ -379,7 +377,7 @@ export const STACK_ROUTES = {
   'GET /shoal/stacks/{name}/images': operation<{ reply: StackImagesView }>('build'),
   /** Returns what the services of a stack were built from, and the digests that a build would get for `Bases`; changes nothing. */
   'POST /shoal/stacks/{name}/builds': operation<{ body: BuildsRequest; reply: BuildsView }>('build'),
-  /** Returns the `Baseline` for a deployment whose command starts now. Since 0.6.0. */
+  /** Returns the `Baseline` for a deployment whose command starts now. */
   'GET /shoal/stacks/{name}/baseline': operation<{ reply: StackBaseline }>('deploy'),
   /** Returns what a deployment would change, and why it would be refused; changes nothing. */
   'POST /shoal/stacks/{name}/plan': operation<{ body: DeploymentRequest; reply: StackPlanView }>('deploy'),

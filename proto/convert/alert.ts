@@ -1,11 +1,8 @@
 import type * as wire from '../gen/shoal.ts';
 import type * as types from '../types/alert.ts';
 import type { ProblemKind, ProblemLevel, ProblemSubject } from '../types/problem.ts';
-import type { Need } from '../types/version.ts';
 import { rowConverter } from './common.ts';
-import { id, list, messageConverter, optional, since, text, uint64, word } from './shape.ts';
-
-export const ALERTS: Need = { release: '0.4.0', what: 'alerts' };
+import { id, list, messageConverter, optional, text, uint64, word } from './shape.ts';
 
 /** Not checked, like the type of a subject: a leader of a later release may find other problems. */
 const kind = id<ProblemKind>();
@@ -57,28 +54,19 @@ const failure = messageConverter<types.ReceiverFailure, wire.AlertReceiverFailur
 
 export const alertReceiver = rowConverter<types.AlertReceiver, wire.AlertReceiver>('receiver', {
   id: text,
-  format: since(
-    { release: '0.5.0', what: 'receivers for Discord' },
-    word<types.ReceiverFormat>('format', {
-      json: true,
-      slack: true,
-      discord: true,
-      ntfy: true,
-      heartbeat: true,
-    }),
-    (format) => format === 'discord',
-  ),
+  format: word<types.ReceiverFormat>('format', {
+    json: true,
+    slack: true,
+    discord: true,
+    ntfy: true,
+    heartbeat: true,
+  }),
   secret: optional(secret),
   projects: list(text),
   level,
   intervalMs: optional(uint64),
   failure: optional(failure),
-  deployments: optional(
-    since(
-      { release: '0.5.0', what: 'receivers of deployments' },
-      messageConverter('deployments', { version: uint64, id: text }),
-    ),
-  ),
+  deployments: optional(messageConverter('deployments', { version: uint64, id: text })),
 });
 
 export const alertSilence = rowConverter<types.AlertSilence, wire.AlertSilence>('silence', {

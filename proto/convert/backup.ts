@@ -15,7 +15,6 @@ import {
   optional,
   optionalList,
   optionalTextList,
-  since,
   text,
   uint32,
   uint64,
@@ -45,21 +44,18 @@ export const managersBackup = messageConverter<ManagersBackup, wire.ManagersBack
   },
 );
 
-export const repositoryChecks = since(
-  { release: '0.5.0', what: 'checks of repositories' },
-  optionalList(
-    messageConverter<RepositoryCheck, wire.RepositoryCheck>('check of a repository', {
-      repository: text,
-      cycleAtMs: uint64,
-      partsRead: uint32,
-      atMs: optional(uint64),
-      allReadAtMs: optional(uint64),
-      error: optional(text),
-      damage: optional(text),
-      rottenPacks: optional(optionalTextList),
-      isRequested: optional(flag),
-    }),
-  ),
+export const repositoryChecks = optionalList(
+  messageConverter<RepositoryCheck, wire.RepositoryCheck>('check of a repository', {
+    repository: text,
+    cycleAtMs: uint64,
+    partsRead: uint32,
+    atMs: optional(uint64),
+    allReadAtMs: optional(uint64),
+    error: optional(text),
+    damage: optional(text),
+    rottenPacks: optional(optionalTextList),
+    isRequested: optional(flag),
+  }),
 );
 
 export const storageRuns = messageConverter<{ readonly runs: readonly StorageRun[] }, wire.StorageRuns>(

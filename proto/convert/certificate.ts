@@ -1,10 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type * as types from '../types/ingress/certificate.ts';
-import type { Need } from '../types/version.ts';
 import { rowConverter } from './common.ts';
 import { flag, messageConverter, optional, text, uint32, uint64, word } from './shape.ts';
-
-export const CERTIFICATES: Need = { release: '0.4.0', what: 'the certificates of routes' };
 
 const issued = messageConverter<types.Issued, wire.HostCertificateIssued>('issued certificate', {
   source: word<types.CertificateSource>('source of a certificate', {

@@ -1,10 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type { ClusterId } from '../types/ids.ts';
 import type { Cluster, RootCa, RootRotation, Stored } from '../types/objects.ts';
-import { EXPORT } from '../types/settings/export.ts';
-import { INGRESS_SETTINGS } from '../types/settings/http-table.ts';
 import type { ClusterSpec, ExternalCa } from '../types/specs.ts';
-import type { Need } from '../types/version.ts';
 import { line, managersBackup, repositoryChecks } from './backup.ts';
 import { driver, storedObject } from './common.ts';
 import { exportSettings } from './export.ts';
@@ -18,7 +15,6 @@ import {
   messageConverter,
   optional,
   optionalList,
-  since,
   text,
   textMap,
   uint32,
@@ -34,24 +30,9 @@ const externalCa = messageConverter<ExternalCa, wire.ExternalCa>('external CA', 
   caCert: optional(text),
 });
 
-const proxyLabels = since(
-  { release: '0.6.0', what: 'settings for the memory of routes' },
-  textMap,
-  (labels) =>
-    [INGRESS_SETTINGS.ingressBuffers, INGRESS_SETTINGS.ingressMemoryBytes].some(
-      ({ label }) => label in labels,
-    ),
-);
-
 const clusterSpec = messageConverter<ClusterSpec, wire.ClusterSpec>('cluster spec', {
   name: text,
-  labels: optional(
-    since(
-      { release: '0.5.0', what: 'load balancers with the PROXY protocol' },
-      proxyLabels,
-      (labels) => INGRESS_SETTINGS.proxyProtocolFrom.label in labels,
-    ),
-  ),
+  labels: optional(textMap),
   taskHistoryPerSlot: uint64,
   snapshotEveryEntries: uint64,
   logEntriesForSlowFollowers: uint64,
@@ -59,29 +40,19 @@ const clusterSpec = messageConverter<ClusterSpec, wire.ClusterSpec>('cluster spe
   electionTicks: uint32,
   heartbeatTicks: uint32,
   heartbeatPeriodNs: int64,
-  nodeCertExpiryNs: since(
-    { release: '0.2.0', what: 'certificates that are valid for more than 104 days' },
-    longDuration,
-    (ns) => ns > Number.MAX_SAFE_INTEGER,
-  ),
+  nodeCertExpiryNs: longDuration,
   autoLockManagers: flag,
   defaultLogDriver: optional(driver),
   forceRotate: optional(uint64),
-  externalCas: optional(
-    since({ release: '0.2.0', what: 'external CAs' }, optionalList(externalCa), (cas) => cas.length > 0),
-  ),
+  externalCas: optional(optionalList(externalCa)),
 });
-
-const ROTATION: Need = { release: '0.2.0', what: 'replaced root certificates' };
 
 const rootCa = messageConverter<RootCa, wire.RootCa>('root CA', {
   certificate: text,
   key: optional(text),
   digest: text,
-  crossSigned: optional(since(ROTATION, text)),
+  crossSigned: optional(text),
 });
-
-export const REVISIONS: Need = { release: '0.3.0', what: 'kept revisions of services' };
 
 type FlatRotation = Omit<RootRotation, 'joinSecrets'>;
 
@@ -106,17 +77,15 @@ const flat = messageConverter<Flat, Omit<wire.Cluster, 'stored' | 'workerJoinSec
     dataPathPort: uint32,
     epoch: uint32,
     line: optional(line),
-    isTrial: optional(since({ release: '0.6.0', what: 'the state of a trial' }, flag)),
+    isTrial: optional(flag),
     unlockKey: optional(text),
-    rootRotation: optional(since(ROTATION, rootRotation)),
+    rootRotation: optional(rootRotation),
     settingsVersion: optional(uint64),
-    keepsRevisions: optional(since(REVISIONS, flag)),
-    backup: optional(
-      since({ release: '0.4.0', what: 'backups of the managers in a repository' }, managersBackup),
-    ),
+    keepsRevisions: optional(flag),
+    backup: optional(managersBackup),
     repositoryChecks: optional(repositoryChecks),
-    export: optional(since(EXPORT, exportSettings)),
-    wireguard: optional(since({ release: '0.5.0', what: 'WireGuard between nodes' }, clusterWireguard)),
+    export: optional(exportSettings),
+    wireguard: optional(clusterWireguard),
   },
 );
 

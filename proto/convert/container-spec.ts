@@ -1,5 +1,4 @@
 import type * as wire from '../gen/shoal.ts';
-import { FOLDER_SETTINGS } from '../types/settings/folder-table.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -12,8 +11,7 @@ import type {
   SelinuxContext,
   Ulimit,
 } from '../types/specs.ts';
-import type { Need } from '../types/version.ts';
-import { SECRETS_AND_CONFIGS, secretOrConfigReferences } from './secret-or-config.ts';
+import { secretOrConfigReferences } from './secret-or-config.ts';
 import {
   flag,
   int64,
@@ -21,7 +19,6 @@ import {
   optional,
   optionalList,
   optionalTextList,
-  since,
   text,
   textMap,
   uint32,
@@ -31,15 +28,12 @@ import {
 
 type Options<T, Key extends keyof T> = NonNullable<T[Key]>;
 
-/** Settings of services that only releases from 0.2.0 on can read. */
-const ADDED: Need = { release: '0.2.0', what: 'new settings of services' };
-
 const bind = messageConverter<Options<Mount, 'bind'>, wire.MountBind>('bind options', {
   propagation: optional(text),
   nonRecursive: optional(flag),
   createMountpoint: optional(flag),
-  readOnlyNonRecursive: optional(since(ADDED, flag)),
-  readOnlyForceRecursive: optional(since(ADDED, flag)),
+  readOnlyNonRecursive: optional(flag),
+  readOnlyForceRecursive: optional(flag),
 });
 
 const volumeDriver = messageConverter<Options<Options<Mount, 'volume'>, 'driver'>, wire.MountVolumeDriver>(
@@ -47,12 +41,9 @@ const volumeDriver = messageConverter<Options<Options<Mount, 'volume'>, 'driver'
   { name: optional(text), options: optional(textMap) },
 );
 
-/** An older node would not fill the volume. */
-const FOLDERS: Need = { release: '0.5.0', what: 'volumes for the directories of projects' };
-
 const volume = messageConverter<Options<Mount, 'volume'>, wire.MountVolume>('volume options', {
   noCopy: optional(flag),
-  labels: optional(since(FOLDERS, textMap, (labels) => FOLDER_SETTINGS.folder.label in labels)),
+  labels: optional(textMap),
   subpath: optional(text),
   driver: optional(volumeDriver),
 });
@@ -60,7 +51,7 @@ const volume = messageConverter<Options<Mount, 'volume'>, wire.MountVolume>('vol
 const tmpfs = messageConverter<Options<Mount, 'tmpfs'>, wire.MountTmpfs>('tmpfs options', {
   sizeBytes: optional(int64),
   mode: optional(uint32),
-  options: optional(since(ADDED, optionalList(optionalTextList))),
+  options: optional(optionalList(optionalTextList)),
 });
 
 const image = messageConverter<Options<Mount, 'image'>, wire.MountImage>('image options', {
@@ -77,7 +68,7 @@ const mountType = word<MountType>('mount type', {
 });
 
 const mount = messageConverter<Mount, wire.Mount>('mount', {
-  type: since(ADDED, mountType, (type) => !['bind', 'volume', 'tmpfs'].includes(type)),
+  type: mountType,
   source: optional(text),
   target: text,
   readOnly: optional(flag),
@@ -86,7 +77,7 @@ const mount = messageConverter<Mount, wire.Mount>('mount', {
   volume: optional(volume),
   tmpfs: optional(tmpfs),
   image: optional(image),
-  clusterOptions: optional(since(ADDED, flag)),
+  clusterOptions: optional(flag),
 });
 
 const seccomp = messageConverter<Options<Privileges, 'seccomp'>, wire.PrivilegesSeccomp>('seccomp', {
@@ -110,7 +101,7 @@ const privileges = messageConverter<Privileges, wire.Privileges>('privileges', {
   noNewPrivileges: optional(flag),
   seccomp: optional(seccomp),
   apparmor: optional(apparmor),
-  selinuxContext: optional(since(ADDED, selinuxContext)),
+  selinuxContext: optional(selinuxContext),
 });
 
 const healthcheck = messageConverter<Healthcheck, wire.Healthcheck>('healthcheck', {
@@ -171,15 +162,15 @@ export const containerSpec = messageConverter<ContainerSpec, wire.ContainerSpec>
   capabilityDrop: optional(optionalTextList),
   ulimits: optional(optionalList(ulimit)),
   oomScoreAdj: optional(int64),
-  privileged: optional(since(ADDED, flag)),
-  devices: optional(since(ADDED, optionalList(device))),
-  deviceCgroupRules: optional(since(ADDED, optionalTextList)),
-  shmSize: optional(since(ADDED, int64)),
-  pidMode: optional(since(ADDED, text)),
-  ipcMode: optional(since(ADDED, text)),
-  securityOpt: optional(since(ADDED, optionalTextList)),
-  cgroupnsMode: optional(since(ADDED, text)),
+  privileged: optional(flag),
+  devices: optional(optionalList(device)),
+  deviceCgroupRules: optional(optionalTextList),
+  shmSize: optional(int64),
+  pidMode: optional(text),
+  ipcMode: optional(text),
+  securityOpt: optional(optionalTextList),
+  cgroupnsMode: optional(text),
   registryAuth: optional(registryAuth),
-  secrets: optional(since(SECRETS_AND_CONFIGS, secretOrConfigReferences)),
-  configs: optional(since(SECRETS_AND_CONFIGS, secretOrConfigReferences)),
+  secrets: optional(secretOrConfigReferences),
+  configs: optional(secretOrConfigReferences),
 });

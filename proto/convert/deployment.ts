@@ -1,7 +1,6 @@
 import type * as wire from '../gen/shoal.ts';
 import type * as types from '../types/deployment.ts';
 import type { NetworkId, SecretOrConfigId, ServiceId } from '../types/ids.ts';
-import type { Need } from '../types/version.ts';
 import { rowConverter } from './common.ts';
 import { networkSpec } from './network.ts';
 import { failedTask, serviceSpec } from './service.ts';
@@ -13,13 +12,10 @@ import {
   optional,
   optionalList,
   optionalTextList,
-  since,
   text,
   uint64,
   word,
 } from './shape.ts';
-
-const BACKUPS: Need = { release: '0.6.0', what: 'backups before a deployment' };
 
 const stage = word<types.DeploymentStage>('stage of a deployment', {
   waiting: true,
@@ -46,14 +42,10 @@ const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deploy
   secrets: list(id<SecretOrConfigId>()),
   configs: list(id<SecretOrConfigId>()),
   keepsOthers: flag,
-  inactive: optional(
-    since({ release: '0.5.0', what: 'services of inactive profiles that stay' }, optionalTextList),
-  ),
-  // Without `since`: an older leader restarts such a task and takes the deployment back, as it always has.
+  inactive: optional(optionalTextList),
   mayEnd: optional(optionalTextList),
   ignoresRequests: optional(flag),
-  backsUp: optional(since(BACKUPS, flag)),
-  // Without `since`: it matters only to commands that run at the same time, so a downgrade may lose it.
+  backsUp: optional(flag),
   startedAtMs: optional(uint64),
   replaces: flag,
   observeMs: uint64,
@@ -102,7 +94,7 @@ export const deploymentStatus = messageConverter<types.DeploymentStatus, wire.De
     result: optional(result),
     endedAtMs: optional(uint64),
     changed: list(changedService),
-    backedUpAtMs: optional(since(BACKUPS, uint64)),
+    backedUpAtMs: optional(uint64),
     abortRequested: optional(flag),
     failure: optional(failure),
     movedPorts: optional(optionalTextList),
@@ -121,8 +113,6 @@ export const deployment = rowConverter<types.Deployment, wire.Deployment>('deplo
   author: optional(text),
 });
 
-export const EXPIRING_STACKS: Need = { release: '0.5.0', what: 'the expiry and removal of stacks' };
-
 export const stack = rowConverter<types.Stack, wire.Stack>('stack', {
   id: text,
   expiry: optional(
@@ -134,5 +124,5 @@ export const stack = rowConverter<types.Stack, wire.Stack>('stack', {
   ),
   preview: optional(messageConverter('preview', { name: text, of: text })),
   removal: optional(messageConverter('removal', { volumes: list(text) })),
-  isSuspended: optional(since({ release: '0.6.0', what: 'suspended expiries and removals' }, flag)),
+  isSuspended: optional(flag),
 });

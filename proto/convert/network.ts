@@ -2,13 +2,7 @@ import type * as wire from '../gen/shoal.ts';
 import type { EncryptionMode, NetworkEncryption, NetworkKey } from '../types/encryption.ts';
 import type { NetworkId } from '../types/ids.ts';
 import type { Network } from '../types/objects.ts';
-import {
-  type IpamConfig,
-  type IpamOptions,
-  isPerNode,
-  type NetworkSpec,
-  PER_NODE_NETWORKS,
-} from '../types/specs.ts';
+import type { IpamConfig, IpamOptions, NetworkSpec } from '../types/specs.ts';
 import { rowConverter } from './common.ts';
 import {
   type Converter,
@@ -18,7 +12,6 @@ import {
   messageConverter,
   optional,
   optionalList,
-  since,
   text,
   textMap,
   uint32,
@@ -41,20 +34,18 @@ const ipam = messageConverter<IpamOptions, wire.IpamOptions>('IPAM options', {
   configs: optional(ipamConfigs),
 });
 
-const specFields = messageConverter<NetworkSpec, wire.NetworkSpec>('network spec', {
+export const networkSpec = messageConverter<NetworkSpec, wire.NetworkSpec>('network spec', {
   name: text,
   labels: optional(textMap),
   driver: optional(text),
   options: optional(textMap),
-  ipv6: optional(since({ release: '0.3.0', what: 'IPv6 on overlay networks' }, flag, (isOn) => isOn)),
+  ipv6: optional(flag),
   internal: optional(flag),
   attachable: optional(flag),
   ingress: optional(flag),
   ipam: optional(ipam),
-  configFrom: optional(since({ release: '0.4.0', what: 'networks made from a configuration' }, text)),
+  configFrom: optional(text),
 });
-
-export const networkSpec = since(PER_NODE_NETWORKS, specFields, isPerNode);
 
 export const networkEncryption = messageConverter<NetworkEncryption, wire.NetworkEncryption>(
   'encryption of a network',
@@ -71,5 +62,5 @@ export const network = rowConverter<Network, wire.Network>('network', {
   vni: optional(uint32),
   ipam: optional(ipamConfigs),
   pendingDelete: optional(flag),
-  encryption: optional(since({ release: '0.3.0', what: 'encrypted networks' }, networkEncryption)),
+  encryption: optional(networkEncryption),
 });

@@ -15,7 +15,6 @@ import {
   optional,
   optionalList,
   optionalTextList,
-  since,
   text,
   textMap,
   uint32,
@@ -167,5 +166,5 @@ export const node = rowConverter<Node, wire.Node>('node', {
   certificateExpiresAtMs: optional(uint64),
   specVersion: optional(uint64),
   certificateKey: optional(text),
-  reboot: optional(since({ release: '0.5.0', what: 'planned reboots' }, reboot)),
+  reboot: optional(reboot),
 });

@@ -1,10 +1,8 @@
 import type * as wire from '../gen/shoal.ts';
 import type { AssignedSecretOrConfig } from '../types/assignments.ts';
-import { FILE_ORIGINS } from '../types/file-origins.ts';
 import type { SecretOrConfigId } from '../types/ids.ts';
 import type { SecretOrConfig } from '../types/objects.ts';
 import type { FileOrigin, SecretOrConfigReference, SecretOrConfigSpec } from '../types/specs.ts';
-import type { Need } from '../types/version.ts';
 import { driver, rowConverter } from './common.ts';
 import {
   type Converter,
@@ -14,13 +12,10 @@ import {
   optional,
   optionalList,
   ownBytes,
-  since,
   text,
   textMap,
   uint32,
 } from './shape.ts';
-
-export const SECRETS_AND_CONFIGS: Need = { release: '0.2.0', what: 'secrets or configs' };
 
 const target = messageConverter<NonNullable<SecretOrConfigReference['target']>, wire.FileReferenceTarget>(
   'target of a secret or config',
@@ -32,13 +27,10 @@ const target = messageConverter<NonNullable<SecretOrConfigReference['target']>, 
   },
 );
 
-const environment = since(
-  { release: '0.4.0', what: 'secrets as environment variables' },
-  messageConverter<NonNullable<SecretOrConfigReference['environment']>, wire.FileReferenceEnvironment>(
-    'environment variable of a secret',
-    { name: text },
-  ),
-);
+const environment = messageConverter<
+  NonNullable<SecretOrConfigReference['environment']>,
+  wire.FileReferenceEnvironment
+>('environment variable of a secret', { name: text });
 
 const origin = messageConverter<FileOrigin, wire.FileReferenceOrigin>('origin of a secret or config', {
   uid: uint32,
@@ -53,7 +45,7 @@ export const secretOrConfigReferences: Converter<readonly SecretOrConfigReferenc
       id: id<SecretOrConfigId>(),
       name: text,
       target: optional(target),
-      origin: optional(since(FILE_ORIGINS, origin)),
+      origin: optional(origin),
       environment: optional(environment),
       runtime: optional(flag),
     }),

@@ -13,24 +13,17 @@ import type {
   UpdateStatus,
   VirtualIp,
 } from '../types/objects.ts';
-import { ROUTE_PREFIX, ROUTE_SETTINGS, splitRouteLabel } from '../types/settings/http-table.ts';
-import { SERVICE_SETTINGS } from '../types/settings/table.ts';
-import {
-  type EndpointMode,
-  type EndpointSpec,
-  type FailureAction,
-  isJob,
-  type ServiceMode,
-  type ServiceSpec,
-  type UpdateConfig,
-  type UpdateOrder,
+import type {
+  EndpointMode,
+  EndpointSpec,
+  FailureAction,
+  ServiceMode,
+  ServiceSpec,
+  UpdateConfig,
+  UpdateOrder,
 } from '../types/specs.ts';
 import type { UpdateState } from '../types/states.ts';
 import { CAUSE_KINDS, type FailedTask, type Verdict } from '../types/verdict.ts';
-import type { Need } from '../types/version.ts';
-import { STABLE_REVISIONS } from '../types/version.ts';
-import { ACCESS } from './access/caller.ts';
-import { REVISIONS } from './cluster.ts';
 import { portItems, ports, rowConverter } from './common.ts';
 import {
   type Converter,
@@ -41,13 +34,11 @@ import {
   list,
   messageConverter,
   optional,
-  since,
   text,
   textMap,
   uint64,
   word,
 } from './shape.ts';
-import { JOINS } from './task.ts';
 import { networkConfigs, taskSpec } from './task-spec.ts';
 
 const endpointMode = word<EndpointMode>('endpoint mode', { vip: true, dnsrr: true });
@@ -100,60 +91,8 @@ const endpointSpec = messageConverter<EndpointSpec, wire.EndpointSpec>('endpoint
   ports: optional(portItems),
 });
 
-const SCHEDULES = { release: '0.3.0', what: 'cron jobs' };
-const CANARIES: Need = { release: '0.3.0', what: 'canaries of updates' };
-
-const SUSPEND_WORDS: Need = { release: '0.4.0', what: 'other words than true and false in labels' };
-const ROUTES: Need = { release: '0.4.0', what: 'HTTP routes' };
-/** A node does not serve a route that has a key which it does not know. */
-const laterRouteKeys = Object.values(ROUTE_SETTINGS)
-  .filter((setting) => setting.since !== ROUTES.release)
-  .reduce(
-    (converter, { label, since: release }) =>
-      since({ release, what: `the label ${label}` }, converter, (labels) =>
-        Object.keys(labels).some((each) => splitRouteLabel(each)?.unnamed === label),
-      ),
-    textMap,
-  );
-const routeLabels = since(ROUTES, laterRouteKeys, (labels) =>
-  Object.keys(labels).some((label) => label.startsWith(ROUTE_PREFIX)),
-);
-
-const TASK_SOCKETS: Need = { release: '0.4.0', what: 'sockets for tasks' };
-/** `pre_stop` is not among them: 0.4.0 deployed files with that key and left it out, which older nodes go on doing. */
-const taskLabels = since(
-  JOINS,
-  since(
-    { release: '0.5.0', what: 'post_start hooks' },
-    routeLabels,
-    (labels) => SERVICE_SETTINGS.postStart.label in labels,
-  ),
-  (labels) => SERVICE_SETTINGS.joins.label in labels,
-);
-const checkLabels = since(
-  { release: '0.5.0', what: 'traffic checks' },
-  taskLabels,
-  (labels) => SERVICE_SETTINGS.trafficCheck.label in labels,
-);
-const nodeLabels = since(TASK_SOCKETS, checkLabels, (labels) => SERVICE_SETTINGS.apiRole.label in labels);
-
-/**
- * Converts service labels and marks those that need a newer release. An older leader would run a scheduled job at once,
- * skip the canary phase of an update, drop a schedule that has `suspend=no`, or accept conflicting routes. An older node
- * would neither serve a route nor make its tasks reachable, and would run a task without its socket.
- */
-const serviceLabels = since(
-  SUSPEND_WORDS,
-  since(
-    SCHEDULES,
-    since(CANARIES, nodeLabels, (labels) => SERVICE_SETTINGS.canaryTasks.label in labels),
-    (labels) => SERVICE_SETTINGS.schedule.label in labels,
-  ),
-  (labels) => !['true', 'false', undefined].includes(labels[SERVICE_SETTINGS.suspended.label]),
-);
-
 const settingsFields = {
-  mode: since({ release: '0.2.0', what: 'jobs' }, mode, isJob),
+  mode,
   update: optional(updateConfig),
   rollback: optional(updateConfig),
   endpoint: optional(endpointSpec),
@@ -163,7 +102,7 @@ const settingsFields = {
 
 export const serviceSpec = messageConverter<ServiceSpec, wire.ServiceSpec>('service spec', {
   name: text,
-  labels: optional(serviceLabels),
+  labels: optional(textMap),
   task: taskSpec,
   ...settingsFields,
 });
@@ -194,12 +133,11 @@ export const updateStatus = messageConverter<UpdateStatus, wire.UpdateStatus>('u
   completedAtMs: optional(uint64),
   message: text,
   targetVersion: uint64,
-  promoted: optional(since(CANARIES, flag)),
-  stableVersion: optional(since(STABLE_REVISIONS, uint64)),
-  startsFirst: optional(since({ release: '0.4.0', what: 'deployments that roll back' }, flag)),
+  promoted: optional(flag),
+  stableVersion: optional(uint64),
+  startsFirst: optional(flag),
 });
 
-export const REBALANCING = { release: '0.3.0', what: 'requests to spread tasks again' };
 const jobRun = messageConverter<JobRun, wire.JobRun>('run of a job', {
   specVersion: uint64,
   dueMs: uint64,
@@ -209,27 +147,19 @@ const jobRun = messageConverter<JobRun, wire.JobRun>('run of a job', {
   error: optional(text),
 });
 
-export const jobSchedule = since(
-  SCHEDULES,
-  messageConverter<JobSchedule, wire.JobSchedule>('schedule of a job', {
-    rule: text,
-    sinceMs: uint64,
-    forceUpdate: uint64,
-    runs: list(jobRun),
-  }),
-);
+export const jobSchedule = messageConverter<JobSchedule, wire.JobSchedule>('schedule of a job', {
+  rule: text,
+  sinceMs: uint64,
+  forceUpdate: uint64,
+  runs: list(jobRun),
+});
 
-export const SCALING = { release: '0.3.0', what: 'services with autoscaling' };
 const serviceScaling = messageConverter<ServiceScaling, wire.ServiceScaling>('service scaling', {
   atMs: uint64,
   from: uint64,
   to: uint64,
   reason: text,
 });
-
-export const SLEEP: Need = { release: '0.4.0', what: 'services that sleep' };
-export const STOPS: Need = { release: '0.6.0', what: 'stopped services' };
-export const DEPLOYMENTS: Need = { release: '0.4.0', what: 'deployments of stacks' };
 
 export const service = rowConverter<Service, wire.Service>('service', {
   id: id<ServiceId>(),
@@ -241,15 +171,14 @@ export const service = rowConverter<Service, wire.Service>('service', {
   update: optional(updateStatus),
   tasksMade: uint64,
   pendingDelete: optional(flag),
-  rebalancing: optional(since(REBALANCING, flag)),
-  scaling: optional(since(SCALING, serviceScaling)),
+  rebalancing: optional(flag),
+  scaling: optional(serviceScaling),
   schedule: optional(jobSchedule),
-  withoutRun: optional(since(DEPLOYMENTS, flag)),
-  asleep: optional(since(SLEEP, flag)),
-  stopped: optional(since(STOPS, flag)),
-  // Without `since`: it matters only for minutes.
+  withoutRun: optional(flag),
+  asleep: optional(flag),
+  stopped: optional(flag),
   startedAtMs: optional(uint64),
-  isConfined: optional(since(ACCESS, flag)),
+  isConfined: optional(flag),
 });
 
 export const failedTask = messageConverter<FailedTask, wire.FailedTask>('failed task', {
@@ -280,10 +209,9 @@ export const revision = rowConverter<Revision, wire.Revision>('revision', {
   serviceLabels: optional(textMap),
   ports: optional(portItems),
   number: optional(uint64),
-  settings: optional(since(REVISIONS, serviceSettings)),
+  settings: optional(serviceSettings),
   outcome: optional(text),
   verdict: optional(verdict),
   deployment: optional(uint64),
-  // Without `since`: an upgrade can be undone at the price of the authors.
   author: optional(text),
 });

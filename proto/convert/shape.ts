@@ -17,14 +17,14 @@ export interface Converter<Domain, Wire> {
   toWire(value: Domain): Wire;
   fromWire(wire: Wire): Domain;
   /**
-   * Returns the newest feature that a value uses and the oldest release that can read it. Absent if every release can
-   * read all values.
+   * Returns the newest feature that a value uses and the oldest release that can read it. Absent if the previous release
+   * can read all values.
    */
   needOf?(value: Domain): Need | undefined;
 }
 
 /**
- * Marks a converter's values as needing `need.release`, because older releases drop or refuse them. If `applies` is given,
+ * Marks a converter's values as needing `need.release`, because the previous release drops or refuses them. If `applies` is given,
  * only values for which it returns true are marked.
  */
 export function since<Domain, Wire>(

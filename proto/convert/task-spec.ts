@@ -11,7 +11,6 @@ import type {
   RestartPolicy,
   TaskSpec,
 } from '../types/specs.ts';
-import type { Need } from '../types/version.ts';
 import { driver, genericResources } from './common.ts';
 import { containerSpec } from './container-spec.ts';
 import {
@@ -20,7 +19,6 @@ import {
   optional,
   optionalList,
   optionalTextList,
-  since,
   text,
   textMap,
   uint64,
@@ -39,13 +37,11 @@ const limits = messageConverter<ResourceLimits, wire.ResourceLimits>('limits', {
   pids: optional(int64),
 });
 
-const SWAP: Need = { release: '0.2.0', what: 'swap settings of services' };
-
 const requirements = messageConverter<ResourceRequirements, wire.ResourceRequirements>('resources', {
   limits: optional(limits),
   reservations: optional(resources),
-  swapBytes: optional(since(SWAP, int64)),
-  memorySwappiness: optional(since(SWAP, int64)),
+  swapBytes: optional(int64),
+  memorySwappiness: optional(int64),
 });
 
 const restart = messageConverter<RestartPolicy, wire.RestartPolicy>('restart policy', {
@@ -62,15 +58,8 @@ const platform = messageConverter<Platform, wire.Platform>('platform', {
   os: optional(text),
 });
 
-/** Older releases only know single comparisons with `==` and `!=`. */
-const constraint = since(
-  { release: '0.3.0', what: 'placement constraints with operators other than == and !=' },
-  text,
-  (expression) => !/[=!]=/.test(expression) || expression.includes('||'),
-);
-
 const placement = messageConverter<Placement, wire.Placement>('placement', {
-  constraints: optional(optionalList(constraint)),
+  constraints: optional(optionalTextList),
   preferences: optional(optionalTextList),
   maxReplicas: optional(uint64),
   platforms: optional(optionalList(platform)),

@@ -14,7 +14,6 @@ import {
   optional,
   optionalList,
   optionalTextList,
-  since,
   text,
   uint32,
   uint64,
@@ -69,8 +68,7 @@ export const networkAttachments = list(
   }),
 );
 
-export const JOINS = { release: '0.5.0', what: 'services that share namespaces' };
-export const joinedTaskId = optional(since(JOINS, id<TaskId>()));
+export const joinedTaskId = optional(id<TaskId>());
 
 export const task = rowConverter<Task, wire.Task>('task', {
   id: id<TaskId>(),

@@ -2,7 +2,6 @@ import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
 import type { NodeId, ServiceId, TaskId } from '../types/ids.ts';
 import type * as assigned from '../types/volumes/assigned.ts';
-import { PAUSES, RESTORES } from '../types/volumes/rules.ts';
 import {
   type OperationStep,
   STEPS,
@@ -22,7 +21,6 @@ import {
   messageConverter,
   optional,
   optionalList,
-  since,
   text,
   textMap,
   uint32,
@@ -31,19 +29,15 @@ import {
 } from './shape.ts';
 
 const nodeId = id<NodeId>();
-const kind = since(
-  PAUSES,
-  word<types.OperationKind>('operation on a volume', {
-    move: true,
-    backup: true,
-    standby: true,
-    failover: true,
-    restore: true,
-    reset: true,
-    remove: true,
-  }),
-  (value) => value === 'standby' || value === 'failover',
-);
+const kind = word<types.OperationKind>('operation on a volume', {
+  move: true,
+  backup: true,
+  standby: true,
+  failover: true,
+  restore: true,
+  reset: true,
+  remove: true,
+});
 
 const step = word<StoredStep>('step of an operation', {
   copy: true,
@@ -58,32 +52,27 @@ const stamp = messageConverter<types.VolumeStamp, wire.VolumeStamp>('stamp of a 
   generation: uint64,
 });
 
-const standby = since(
-  PAUSES,
-  messageConverter<types.StandbyCopy, wire.StandbyCopy>('standby copy', {
-    id: uint64,
-    nodeId,
-    atMs: uint64,
-    pauseMs: optional(uint64),
-    isFenced: optional(flag),
-    // Without `since`: it is set only while all managers know it, and an older one may drop it.
-    writers: optional(optionalList(id<ServiceId>())),
-  }),
-);
+const standby = messageConverter<types.StandbyCopy, wire.StandbyCopy>('standby copy', {
+  id: uint64,
+  nodeId,
+  atMs: uint64,
+  pauseMs: optional(uint64),
+  isFenced: optional(flag),
+  writers: optional(optionalList(id<ServiceId>())),
+});
 
 const user = messageConverter<types.VolumeUser, wire.VolumeUser>('user of a volume', {
   serviceId: id<ServiceId>(),
   isBound: flag,
   slot: optional(uint64),
-  // Without `since`: the leader sets it only while all managers and the data's node can read it, and derives it in each pass.
   overlaps: optional(flag),
 });
 
 const backupChoice = messageConverter<types.BackupChoice, wire.BackupChoice>('choice of a backup', {
   volume: text,
   backupId: optional(text),
-  asidePath: optional(since(RESTORES, text)),
-  lossId: optional(since(RESTORES, uint64)),
+  asidePath: optional(text),
+  lossId: optional(uint64),
 });
 
 const former = messageConverter<NonNullable<types.Replacement['former']>, wire.FormerFolder>(
@@ -148,10 +137,9 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   isUnused: optional(flag),
   isUnconfirmed: optional(flag),
   isHeldBack: optional(flag),
-  standbyId: optional(since(PAUSES, uint64)),
-  // Without `since`, like an operation's `group`: it is set only while all managers know it, and an older one may drop it.
+  standbyId: optional(uint64),
   replacement: optional(replacement),
-  pendingLoad: optional(since(RESTORES, pendingLoad)),
+  pendingLoad: optional(pendingLoad),
 });
 
 const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('directory of a volume', {
@@ -215,14 +203,13 @@ const VOLUME_FIELDS = {
   users: list(user),
   labels: optional(textMap),
   data: optional(data),
-  // Without `since`, like `replacement`.
   losses: optional(optionalList(loss)),
   standby: optional(standby),
 };
 const COPY_FIELDS = {
   folder: optional(folder),
   asides: list(aside),
-  hasStandby: optional(since(PAUSES, flag)),
+  hasStandby: optional(flag),
 };
 const OPERATION_FIELDS = {
   id: uint64,
@@ -235,11 +222,11 @@ const OPERATION_FIELDS = {
   stepAtMs: uint64,
   bytesPerSecondMax: optional(uint64),
   restoreFrom: optional(backupChoice),
-  isForDeployment: optional(since(RESTORES, flag)),
+  isForDeployment: optional(flag),
   group: optional(optionalList(text)),
-  load: optional(since(RESTORES, loadTasks)),
+  load: optional(loadTasks),
   sparesData: optional(flag),
-  pausesWith: optional(since(PAUSES, optionalList(text))),
+  pausesWith: optional(optionalList(text)),
   standby: optional(standby),
 };
 
@@ -289,7 +276,7 @@ const operation = messageConverter<Flat & types.OperationControl, wire.VolumeOpe
     ...OPERATION_FIELDS,
     status: optional(status),
     isAutomatic: optional(flag),
-    isForced: optional(since({ release: '0.5.0', what: 'forced moves and backups' }, flag)),
+    isForced: optional(flag),
     progressAtMs: optional(uint64),
   },
 );
@@ -306,12 +293,9 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   outcomes: list(outcome),
   lastBackup: optional(backup),
   backupSchedule: optional(backupSchedule),
-  // Without `since`: it is set only while all managers know it, and an older one may drop it.
   lastPause: optional(lastPause),
   wasRemoved: optional(flag),
-  // Without `since`: if an older leader drops it, the volume outlives its stack.
   createdBy: optional(text),
-  // Without `since`: the leader derives it in each pass, and only while all managers know it.
   sharedLabels: optional(textMap),
 });
 

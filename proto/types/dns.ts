@@ -1,8 +1,6 @@
 import type { NodeId } from './ids.ts';
 import type { Stored } from './objects.ts';
-import type { Need } from './version.ts';
 
-export const DNS: Need = { release: '0.6.0', what: 'DNS records and the address hook' };
 export const ADDRESS_LIST_ID = 'ingress';
 /** The id of the `DnsName` that stands for all names of the address hook. No host has it. */
 export const HOOK_NAME = '(hook)';

@@ -1,10 +1,7 @@
 import { sameValue } from './same-value.ts';
 import type { FileOrigin, SecretOrConfigReference, ServiceSpec } from './specs.ts';
-import type { Need } from './version.ts';
 
 /* Under Compose, a secret's file and a mounted file are bind mounts. An origin has what a task sees of that. */
-
-export const FILE_ORIGINS: Need = { release: '0.6.0', what: 'private and writable files of projects' };
 
 export function isPrivate({ mode }: Pick<FileOrigin, 'mode'>): boolean {
   return (mode & 0o004) === 0;

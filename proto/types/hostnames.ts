@@ -10,8 +10,7 @@ export interface KeptHostname extends Stored {
 export const SHORT_ID_CHARS = 12;
 
 /**
- * Ends the id of a task's container that was given a host name. Managers must tell such containers from the others, and one of
- * release 0.5.0 would drop a field of the task's status.
+ * Ends the id of a task's container that was given a host name. Managers must tell such containers from the others.
  */
 const NAMED_SUFFIX = '686f73746e61';
 

@@ -11,7 +11,7 @@ export interface TaskLoad {
   readonly connectionsPerSecond?: number;
   /** Absent if the task shares the network of its node, or if the node's release does not count refused connections. */
   readonly connections?: ConnectionCounts;
-  /** Per second. Absent if the task shares the network of its node, and from nodes before 0.4.0. */
+  /** Per second. Absent if the task shares the network of its node. */
   readonly traffic?: Traffic;
   /** Requests of routes. The leader adds them up from the ingress nodes; absent while none of these reports. */
   readonly requestsPerSecond?: number;

@@ -40,7 +40,7 @@ export interface FoundLine {
   /** RFC 3339 with nanoseconds. */
   readonly time: string;
   readonly node: string;
-  /** Absent if a release before 0.4.0 has started the task. */
+  /** Absent if the task's container does not record it. */
   readonly project?: string;
   readonly stack?: string;
   readonly service: string;

@@ -354,9 +354,6 @@ export function isPerNode(spec: NetworkSpec): boolean {
   return (spec.driver ?? 'overlay') !== 'overlay' && !isPredefined(spec);
 }
 
-/** Older releases would put the tasks of such a network on any local network of the same name. */
-export const PER_NODE_NETWORKS = { release: '0.4.0', what: 'bridge and macvlan networks of the swarm' };
-
 export interface IpamOptions {
   readonly driver?: string;
   readonly options?: LabelMap;

@@ -1,4 +1,6 @@
 export const SHOAL_VERSION = '0.7.0';
+/** The oldest release that can read what this one stores, apart from values marked with `since`. */
+export const PREVIOUS_VERSION = '0.6.0';
 
 /**
  * The version reported to Docker clients: that of the Docker Engine whose API Shoal follows, because tools compare it,
@@ -56,9 +58,6 @@ export interface Need {
   readonly what: string;
 }
 
-/** The release needed to read `UpdateStatus.stableVersion`. */
-export const STABLE_REVISIONS: Need = { release: '0.4.0', what: 'updates that follow unfinished ones' };
-
 /**
  * Returns true if an engine version names a Shoal release older than `release`, which must not be newer than this build. The
  * version of this build is recognized without parsing: nearly all nodes have it, and a write may check thousands.
@@ -80,5 +79,3 @@ export function newestNeed(needs: Iterable<Need | undefined>): Need | undefined 
 /** Newest and oldest supported versions of the Engine API, as minor numbers of 1.x. */
 export const API_MINOR_MAX = 54;
 export const API_MINOR_MIN = 24;
-/** Newest version of the Engine API that every release of Shoal accepts. Used for requests to other daemons. */
-export const API_MINOR_OF_ALL_RELEASES = 51;

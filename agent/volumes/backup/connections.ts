@@ -1,5 +1,4 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import {
   connectionsOfRun,
@@ -77,8 +76,8 @@ export class Connections {
         const runs = await ask(this.#runs().slice(0, RUNS_PER_NODE_MAX), signal);
         for (const { id, connections } of runs) this.#admit(id, connections);
         this.#failingSinceMs = undefined;
-      } catch (error) {
-        this.#goOnAfter(error);
+      } catch {
+        this.#goOnWithoutLeader();
       }
     }
   }
@@ -92,9 +91,7 @@ export class Connections {
     return this.#changed.within(isWaiting ? WAITING_POLL_MS : RUNS_RENEWED_MS, this.#clock, signal);
   }
 
-  #goOnAfter(error: unknown): void {
-    // A manager before release 0.6.0 lacks the call, and such a leader lacks the route.
-    if (codeOf(error) === 'NOT_IMPLEMENTED' || codeOf(error) === 'NOT_FOUND') this.#admitAll();
+  #goOnWithoutLeader(): void {
     const [nowMs, runs] = [this.#clock.monotonicMs(), this.#runs()];
     this.#failingSinceMs ??= nowMs;
     if (nowMs - this.#failingSinceMs < LEADERLESS_MS_MAX || runs.some(({ connections }) => connections > 0))

@@ -5,11 +5,9 @@ import { readBackup } from '#manager/api/backup.ts';
 import { encryptBackup } from '#manager/api/backup-file.ts';
 import { callApi, requestOf } from '#proto/api/client.ts';
 import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
-import { invalid, refused } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { humanAge } from '#proto/text/age.ts';
 import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
-import { isOlderEngine, releaseOf } from '#proto/types/version.ts';
-import { RESTORES } from '#proto/types/volumes/rules.ts';
 import { backupToRepository } from '../../cli/backup/managers.ts';
 import { type RepositoryOpts, restoreFromRepository } from '../../cli/backup/repository.ts';
 import { printSuspended } from '../../cli/backup/restored.ts';
@@ -87,7 +85,8 @@ export async function restoreSwarm(
 ): Promise<void> {
   checkSource(file, opts);
   const client = clientFor(command);
-  if (opts.trial) await checkKnowsTrials(client);
+  // The first response shows a daemon that is too old. It must not get the restore: it would make a real cluster of a trial.
+  if (opts.trial) await callApi(client, 'GET /version');
   const nodeId = await (file === undefined
     ? restoreRepository(client, opts)
     : restoreFile(client, file, opts));
@@ -98,15 +97,6 @@ export async function restoreSwarm(
   const { AutoLock } = await callApi(client, 'GET /shoal/raft');
   if (AutoLock)
     console.log('Autolock is on: save the output of "docker swarm unlock-key" before this node restarts.');
-}
-
-/** An older daemon would ignore the parameter, and restore a real cluster. */
-async function checkKnowsTrials(client: EngineClient): Promise<void> {
-  const version = String((await callApi(client, 'GET /version')).Version);
-  if (isOlderEngine(version, RESTORES.release))
-    throw refused(
-      `--trial needs Shoal ${RESTORES.release}, and the daemon runs ${releaseOf(version)}: upgrade it`,
-    );
 }
 
 function checkSource(file: string | undefined, opts: RestoreOpts): void {

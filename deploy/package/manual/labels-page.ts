@@ -23,12 +23,12 @@ stack file. [Services](../concepts/services.md), [updates](../guides/updates.md)
 export function labelsPage(): string {
   const sections = [...Map.groupBy(SETTINGS, ({ kind }) => kind)].flatMap(([kind, settings]) => [
     `## Labels of a ${kind}\n`,
-    ...table(['label', 'value', 'default', 'meaning', 'since'], settings.map(rowOf)),
+    ...table(['label', 'value', 'default', 'meaning'], settings.map(rowOf)),
   ]);
   return [INTRODUCTION, ...sections].join('\n');
 }
 
-function rowOf({ label, type, fallback, help, since, option, modes, needs = label }: Setting): string[] {
+function rowOf({ label, type, fallback, help, option, modes, needs = label }: Setting): string[] {
   const meaning = [
     help,
     modes && `Modes: ${modes.join(', ')}.`,
@@ -36,5 +36,5 @@ function rowOf({ label, type, fallback, help, since, option, modes, needs = labe
     option && `Option of \`shoal\`: ${code(option)}.`,
   ];
   const values = type.expected.replaceAll('*', '\\*');
-  return [code(label), values, fallback ? code(fallback) : '', meaning.filter(Boolean).join(' '), since];
+  return [code(label), values, fallback ? code(fallback) : '', meaning.filter(Boolean).join(' ')];
 }

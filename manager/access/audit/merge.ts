@@ -1,6 +1,6 @@
 import { inBatches } from '#proto/base/batches.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { LATE, unlessLate } from '#proto/base/wake.ts';
 import { auditQuery, parseAuditLines } from '#proto/convert/access/audit.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
@@ -89,7 +89,6 @@ function askManagers(
 }
 
 function reasonOf(error: unknown): string {
-  if (codeOf(error) === 'NOT_IMPLEMENTED') return 'its release keeps no audit records';
   const failure = transportFailureOf(error);
   return failure ? `its daemon does not respond at ${failure.addr} (${failure.cause})` : messageOf(error);
 }

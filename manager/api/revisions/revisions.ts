@@ -24,16 +24,12 @@ import {
 import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
 import { currentUpdateOf, ServiceState } from '../../orchestrator/service-state.ts';
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
-import { managersRun } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
-import { type ClusterApiModules, type ManagerApiModules, requireManager } from '../manager.ts';
+import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
 
 type Modules = Pick<ClusterApiModules, 'manager' | 'clock'>;
-
-/** The first release that has the route for rollouts. */
-const ROLLOUT_RELEASE = '0.5.0';
 
 /** Returns the routes for earlier specs of services, and for canaries of updates. */
 export function revisionRoutes(handlers: Handlers, modules: Modules): Route[] {
@@ -67,10 +63,7 @@ function rolloutHandler(
   };
   const here = reads(answer);
   const onLeader = writes(async (manager, request) => answer(manager.store.view(), request, manager));
-  return (request) => {
-    const hasRoute = managersRun(requireManager(modules).store.view(), ROLLOUT_RELEASE);
-    return hasRoute && !boolQuery(request.query, 'stale') ? onLeader(request) : here(request);
-  };
+  return (request) => (boolQuery(request.query, 'stale') ? here : onLeader)(request);
 }
 
 function revisionView(revision: ServiceRevision): RevisionView {
@@ -97,7 +90,7 @@ async function rollBackService(
   const number = numberQuery(request, 'revision');
   if (number === undefined) throw invalid('revision is missing: expected its number, such as revision=3');
   const spec = withLoginOf(specOfRevision(view, service, number), [service.spec]);
-  const warnings = await manager.control.rollouts.restore([{ service, spec }]);
+  const warnings = await manager.control.rollouts.restore(service, spec);
   return json({ Services: [service.id], ...(warnings.length > 0 && { Warnings: warnings }) });
 }
 
@@ -141,7 +134,7 @@ export function rolloutView(
   };
 }
 
-/** A leader of release 0.4.0 stores no verdict on a first spec, so that is judged here. */
+/** Returns the stored verdict. The rollout is judged here if there is none, or if the query names a start time or a volume. */
 function verdictFor(state: ServiceState, query: URLSearchParams, time: JudgingTime): Verdict | undefined {
   const { view, service } = state;
   const [since, volume] = [query.get('since'), query.get('volume')];

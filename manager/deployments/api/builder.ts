@@ -1,6 +1,6 @@
 import type { BuilderView } from '#proto/api/builds.ts';
 import { implement } from '#proto/api/routes.ts';
-import { refused, ShoalError } from '#proto/base/errors.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { splice } from '#proto/http/splice.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
@@ -11,13 +11,10 @@ import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import { connectForBuilds, OpenCalls } from '../../api/node-call.ts';
 import { buildProjectFor } from '../../control/images/names.ts';
-import { managersRun } from '../../store/releases.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
 import { type BuilderChoice, chooseBuilder, chooseReceiver, chooseWorker } from '../plan/images/builder.ts';
 import { buildsOnManagers, buildWorkers, describeBuilders } from './builder-facts.ts';
 import type { DeploymentManager } from './manager.ts';
-
-const SINCE = '0.6.0';
 
 /** Returns the routes that choose the node that builds, and connect a client to it. */
 export function builderRoutes(
@@ -56,9 +53,6 @@ function managerFor(view: StoreView, { ref, caller }: ApiRequest, self: NodeId):
   const isWorker = !caller.rights.isAdministrator && buildWorkers(view).some(({ id }) => id === ref);
   const node = view.nodes.managers.get(isWorker ? self : (ref as NodeId));
   if (node === undefined) throw new ShoalError('NOT_FOUND', `no node that can build has the id ${ref}`);
-  // An older node would serve the routes of containers on the connection, and without audit records.
-  if (!managersRun(view, SINCE))
-    throw refused(`builds on another manager need Shoal ${SINCE} on all managers`);
   return node;
 }
 
@@ -78,7 +72,7 @@ async function choose(
     nodes.length > 1 ? control.builtImages.builders(stacks, role, { view, nodeId, signal }) : [],
   ]);
   if (role === 'worker') return chooseWorker({ local, workers: others, cachedOn });
-  const facts = { local, others, cachedOn, hasOlderManagers: !managersRun(view, SINCE) };
+  const facts = { local, others, cachedOn };
   return isUpload ? chooseReceiver(facts) : chooseBuilder(facts);
 }
 

@@ -4,8 +4,6 @@ import type { DeploymentView } from '#proto/api/stacks.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
-import { isScheduled } from '#proto/types/job-schedule.ts';
-import { isJob } from '#proto/types/specs.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { type Handlers, numberQuery } from '../../api/handlers.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
@@ -19,7 +17,7 @@ import { planStack } from './plan.ts';
 /** Returns the routes that list and restore the deployments of a stack. */
 export function stackHistoryRoutes({ reads, writes }: Handlers<DeploymentManager>): Route[] {
   const plans = new Mutex({ callsMax: PLANS_WAITING_MAX });
-  // A plan is never forwarded: a leader of release 0.3.0 would ignore the parameter and roll back.
+  // Any manager makes plans, which spares the leader.
   const plan = reads((_view, request, manager) => plans.run(() => planRollback(manager, request)));
   const start = writes(rollBack);
   return [
@@ -63,16 +61,11 @@ async function planRollback(
   const prepared = control.stackRollbacks.prepare(request.ref, numberQuery(request, 'deployment'));
   control.checkDeployment(prepared);
   const Pulls = imagesWithLogins(store.view(), prepared.spec.services);
-  const plan = {
+  return json({
     ...(await planStack(store.copy(), asStoredFor(request.caller, prepared), request.signal)),
     Restores: prepared.restores,
     ...(Object.keys(Pulls).length > 0 && { Pulls }),
-  };
-  if (prepared.isDeployment) return json(plan);
-  // Ordinary updates need no newer release, and run the jobs that they change.
-  const changed = prepared.spec.services.filter(({ name }) => name in plan.Fields);
-  const Jobs = changed.filter((spec) => isJob(spec.mode) && !isScheduled(spec)).map(({ name }) => name);
-  return json({ ...plan, Problems: [], Jobs });
+  });
 }
 
 async function rollBack(

@@ -81,7 +81,6 @@ function volumeLine(context: Context, name: string, specs: readonly ServiceSpec[
 
 function whyApart(volume: string, spec: ServiceSpec): string {
   const { label } = PLACE_SETTINGS.sharesVolumes;
-  if (spec.labels?.[label] === undefined) return 'until all managers run Shoal 0.5.0 or later';
   const setting = spreadingOf(spec) ?? (settingsOf(spec).sharesVolumes ? undefined : `${label}=false`);
   return setting
     ? `because of ${setting}`

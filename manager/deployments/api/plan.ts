@@ -241,7 +241,7 @@ function releaseProblems(view: StoreView, { deployment, writes }: Outline, atMs:
 function warningsOf(view: StoreView, { writes }: Outline, nowMs: number): string[] {
   return writes.flatMap(({ id, spec }) => [
     ...serviceSpecWarnings(spec).map((warning) => `service ${spec.name}: ${warning}`),
-    ...volumeWarnings(view, id, spec, nowMs),
+    ...volumeWarnings(view, id, spec),
     ...certificateWarnings(view, spec, nowMs),
     ...admissionWarnings(view, id, spec),
   ]);

@@ -15,7 +15,6 @@ import type { ClusterApiModules } from '../../api/manager.ts';
 import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
-import { managersRun } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { refuseProblems } from '../control/deployments.ts';
 import { withAllowedLoopbackPorts } from '../control/loopback-ports.ts';
@@ -128,11 +127,7 @@ function projectOfPreview(view: StoreView, stack: string, caller: Caller): strin
 }
 
 async function stackRequestOf(view: StoreView, request: ApiRequest): Promise<StackRequest> {
-  const decoded = decodeStackRequest(request.ref, await request.json<unknown>());
-  // Any manager makes plans, and none may promise what an older leader would ignore.
-  const wanted = managersRun(view, '0.6.0')
-    ? decoded
-    : { ...decoded, pullPolicies: [], background: [], startsFirstIfRoom: [], baseline: undefined };
+  const wanted = decodeStackRequest(request.ref, await request.json<unknown>());
   return wanted.preview
     ? { ...wanted, project: projectOfPreview(view, wanted.stack, request.caller) }
     : wanted;

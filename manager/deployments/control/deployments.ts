@@ -164,8 +164,7 @@ function expectationsOf(view: StoreView, { stack, spec }: PreparedStack): Expect
   const expecting = (table: Expectation['table'], row?: { id: string; version: number }): Expectation[] =>
     row === undefined ? [] : [{ table, id: row.id, version: row.version }];
   return [
-    // Managers of earlier releases do not know the table.
-    ...(view.stacks.get(stack) ? [rowExpectationOf(view, stack)] : []),
+    rowExpectationOf(view, stack),
     ...[...networks].flatMap((id) => expecting('network', view.networks.get(id))),
     ...[...files].flatMap((id) => [
       ...expecting('secret', view.secrets.get(id)),

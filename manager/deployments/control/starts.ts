@@ -5,7 +5,7 @@ import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
-import { postponedOriginNotes, withoutNewOrigins, withReadableOrigins } from './file-origins.ts';
+import { postponedOriginNotes, withoutNewOrigins, withRunningOrigins } from './file-origins.ts';
 import { imageOf } from './image-volumes.ts';
 import {
   allowsOverlap,
@@ -41,7 +41,7 @@ export function prepareStarts(
   const dangers: StackProblem[] = [];
   const services = specs.map((requested) => {
     const running = view.services.byName(requested.name)?.spec;
-    const wanted = withReadableOrigins(view, requested, running);
+    const wanted = withRunningOrigins(requested, running);
     const paths = lastingPathsOf(request, wanted, running);
     const kept = running && asRunning(request, withoutNewOrigins(wanted, running), running, paths);
     const outcome = { request, running, paths, spec: kept ?? withLastingVolumes(request, wanted, paths) };
@@ -53,7 +53,7 @@ export function prepareStarts(
     };
     if (kept) tell('warning', 'volumes', notesOfKept(outcome));
     else for (const [level, messages] of notesOfChanged(outcome)) tell(level, 'volumes', messages);
-    tell('note', 'volumes', postponedOriginNotes(view, requested, outcome.spec));
+    tell('note', 'volumes', postponedOriginNotes(requested, outcome.spec));
     if (!kept) dangers.push(...losses(outcome).map(at('volumes')));
     return outcome.spec;
   });

@@ -3,7 +3,6 @@ import type { Service } from '#proto/types/objects.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
-import { knowsVolumes } from '../../orchestrator/volumes/data.ts';
 import type { StoreView } from '../../store/view.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
@@ -59,14 +58,9 @@ function ownersOf(services: readonly Service[]): Owners {
   return owners;
 }
 
-function whyMissing({ view, findings }: StackDraft, name: string, owners: Owners): string | undefined {
+function whyMissing({ view }: StackDraft, name: string, owners: Owners): string | undefined {
   if (hasVolume(view, name) || owners.has(name)) return undefined;
-  if ([...view.nodes.all()].every(knowsVolumes))
-    return `no node has the external volume ${name}: create it with "docker volume create ${name}", or declare it without "external"`;
-  findings.warnings.push(
-    `the external volume ${name} may not exist: nodes with releases before 0.4.0 report no volumes`,
-  );
-  return undefined;
+  return `no node has the external volume ${name}: create it with "docker volume create ${name}", or declare it without "external"`;
 }
 
 function whyForeign({ view, stack, findings }: StackDraft, name: string, owners: Owners): string | undefined {

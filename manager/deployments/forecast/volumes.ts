@@ -3,7 +3,6 @@ import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
-import { knowsVolumes } from '../../orchestrator/volumes/data.ts';
 import { awaitsRelocation, obstacleOf } from '../../orchestrator/volumes/operations/automatic.ts';
 import { rowOf } from '../../orchestrator/volumes/records.ts';
 import type { Change } from '../../store/changes.ts';
@@ -11,10 +10,8 @@ import type { StoreView } from '../../store/view.ts';
 
 /** Returns what nodes would report of all volumes if stamping a folder, and each step of an operation, succeeded at once. */
 export function volumeReports(view: StoreView): Change[] {
-  const reports = (id: NodeId | undefined): boolean => {
-    const node = id && view.nodes.get(id);
-    return node?.status.state === 'ready' && knowsVolumes(node);
-  };
+  const reports = (id: NodeId | undefined): boolean =>
+    id !== undefined && view.nodes.get(id)?.status.state === 'ready';
   return [...view.volumes.all()].flatMap((volume): Change[] => {
     const change =
       (reports(volume.operation?.nodeId) ? stepDone(volume) : undefined) ??

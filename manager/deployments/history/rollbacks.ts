@@ -2,11 +2,9 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type DeploymentSpec, OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import { deriveId, newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { sameValue } from '#proto/types/same-value.ts';
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { addressShortages } from '../../allocator/shortages.ts';
-import type { Rollouts } from '../../control/rollouts.ts';
 import { versionsOfDeployment } from '../../control/routes/change.ts';
 import { stackRouteProblems } from '../../control/routes/checks.ts';
 import { checkClusterState, type ServicesModules } from '../../control/services.ts';
@@ -14,7 +12,6 @@ import { idsNamedByLabels } from '../../orchestrator/routes/files.ts';
 import { secretAndConfigIdsOf } from '../../orchestrator/secret-versions.ts';
 import { leavingServices, servicesOfStack, stackOf } from '../../orchestrator/stacks.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
-import { mayWriteTable } from '../../store/releases.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
 import { newDeployment, refuseProblems } from '../control/deployments.ts';
@@ -29,16 +26,12 @@ import { withNewestLogins } from './logins.ts';
 import { rollbackTargetOf } from './rollback-target.ts';
 import { wholeSpecOf } from './whole-spec.ts';
 
-interface StackRollbacksModules extends Pick<ServicesModules, 'store' | 'mutex' | 'clock' | 'random'> {
-  readonly rollouts: Pick<Rollouts, 'restore'>;
-}
+type StackRollbacksModules = Pick<ServicesModules, 'store' | 'mutex' | 'clock' | 'random'>;
 
 /** A rollback that is not stored yet. */
 interface PreparedRollback extends PreparedStack {
   readonly restores: number;
   readonly warnings: readonly string[];
-  /** False while a manager runs a release without deployments. The services then get their specs as ordinary updates. */
-  readonly isDeployment: boolean;
   /** The versions of the objects that the restored specs use. */
   readonly expects: readonly Expectation[];
 }
@@ -46,7 +39,7 @@ interface PreparedRollback extends PreparedStack {
 export interface StartedRollback extends Pick<PreparedRollback, 'restores' | 'warnings'> {
   /** The services that have got another spec. */
   readonly services: readonly ServiceId[];
-  /** Absent if the stack already runs the restored deployment, or if a manager cannot read deployments. */
+  /** Absent if the stack already runs the restored deployment. */
   readonly deployment?: number;
 }
 
@@ -70,14 +63,13 @@ export class StackRollbacks {
     const [view, nowMs] = [store.view(), clock.wallMs()];
     const target = rollbackTargetOf(view, stack, number);
     const specs = withNewestLogins(view, stack, target.specs, logins);
-    const isDeployment = mayWriteTable('deployment', view, nowMs);
     const restored = withNetworksRestored(
       store.draft(),
       { stack, spec: restoringSpec(view, stack, { ...target, specs }) },
       { random, nowMs },
     );
     refuseProblems(stack, restored.problems);
-    const prepared = { ...restored, restores: target.number, isDeployment };
+    const prepared = { ...restored, restores: target.number };
     const expects = checkRestorable(store.draft(), prepared, nowMs).filter(({ table, id }) =>
       view[`${table}s`].get(id as never),
     );
@@ -89,9 +81,7 @@ export class StackRollbacks {
    * that is repeated with the same id stores nothing. Throws as `prepare` does; on an error nothing is changed.
    */
   async start(stack: string, number?: number, requestId?: string, logins?: Logins): Promise<StartedRollback> {
-    const { store, mutex, clock } = this.#modules;
-    if (!mayWriteTable('deployment', store.view(), clock.wallMs()))
-      return await this.#update(this.prepare(stack, number, logins));
+    const { mutex } = this.#modules;
     return await mutex.run(() => retryOutOfSequence(() => this.#deploy(stack, number, requestId, logins)));
   }
 
@@ -122,16 +112,6 @@ export class StackRollbacks {
     const expects = [...prepared.expects, ...expectationsOf(view, stack)];
     await store.update({ expects, changes: [...prepared.changes, put, ...writes] });
     return { restores, warnings, deployment: put.deployment.number, services: writtenServices(writes) };
-  }
-
-  async #update({ spec: { services }, restores, warnings }: PreparedRollback): Promise<StartedRollback> {
-    const view = this.#modules.store.view();
-    const targets = services.flatMap((spec) => {
-      const service = view.services.byName(spec.name);
-      return service === undefined || sameValue(service.spec, spec) ? [] : [{ service, spec }];
-    });
-    if (targets.length > 0) await this.#modules.rollouts.restore(targets);
-    return { restores, warnings, services: targets.map(({ service }) => service.id) };
   }
 }
 
@@ -178,7 +158,7 @@ function restoringSpec(
   };
 }
 
-type Restoring = PreparedStack & Pick<PreparedRollback, 'restores' | 'isDeployment'>;
+type Restoring = PreparedStack & Pick<PreparedRollback, 'restores'>;
 
 /** Checks each spec against the others' restored specs, because services may exchange ports. Changes only `draft`. */
 function checkRestorable(draft: Draft, prepared: Restoring, nowMs: number): Expectation[] {
@@ -205,8 +185,7 @@ function checkRestorable(draft: Draft, prepared: Restoring, nowMs: number): Expe
     refusing({ name: service }, () => {
       throw invalid(message);
     });
-  // Only a deployment moves an allocated port from one service to another.
-  if (prepared.isDeployment) draft.apply(...portReleases([...leaving, ...restored], spec.services));
+  draft.apply(...portReleases([...leaving, ...restored], spec.services));
   draft.apply(
     ...leaving.map(
       ({ id, spec: own }): Change => ({

@@ -7,7 +7,6 @@ import { isLost } from '../../orchestrator/slots.ts';
 import { leavingServices, servicesOfStack } from '../../orchestrator/stacks.ts';
 import { isOnNode } from '../../orchestrator/volumes/bindings.ts';
 import { lastFilesOf, type ProjectFiles } from '../../orchestrator/volumes/project-files.ts';
-import { runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { jobStopsAtMs } from './held-files.ts';
 import { staleMountsOf } from './stale-files.ts';
@@ -17,9 +16,6 @@ import type { Step, StepInput } from './step.ts';
  * A directory of the project gets its files when a task starts. A deployment can change which files are the last and start no
  * task, such as the rollback of a failed migration. It then has the nodes write them, and restarts nothing.
  */
-
-/** The first release whose nodes can do that. An older one writes the files when its next task starts. */
-const SINCE = '0.6.0';
 
 export interface FileWrite {
   readonly volume: string;
@@ -91,5 +87,5 @@ function nodesWith(view: StoreView, services: readonly Service[], volume: string
     .flatMap(({ id }) => view.tasks.lazyByService(id))
     .filter((task) => isOnNode(task) && !isLost(task, view.nodes));
   const ids = [view.volumes.get(volume)?.data?.nodeId, ...tasks.map(({ nodeId }) => nodeId)];
-  return [...new Set(ids)].flatMap((id) => (id && runsRelease(view.nodes.get(id), SINCE) ? id : []));
+  return [...new Set(ids)].filter((id) => id !== undefined);
 }

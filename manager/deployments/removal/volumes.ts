@@ -7,7 +7,7 @@ import { isOver } from '#scheduler/slots.ts';
 import type { Plan } from '../../orchestrator/controller.ts';
 import { EMPTY_PLAN, waitUntil } from '../../orchestrator/plans.ts';
 import { isLost } from '../../orchestrator/slots.ts';
-import { lossOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
+import { lossOf } from '../../orchestrator/volumes/operations/nodes.ts';
 import { beginRemove } from '../../orchestrator/volumes/operations/remove.ts';
 import type { StoreView } from '../../store/view.ts';
 import { LABELLED_COPIES_MAX } from '../../volumes/reports.ts';
@@ -53,8 +53,7 @@ function nextStep(
   const users = volume.users.some((user) => hasLostTask(view, user)) ? [] : volume.users;
   if (nodes.length + users.length === 0 && data === undefined && operation === undefined) return undefined;
   // A node that has left the swarm does not return, so its folder is given up.
-  const obstacleOf = (node: NodeId): string | undefined =>
-    view.nodes.get(node) && (lossOf(view, node) ?? upgradeNeededBy(view, node));
+  const obstacleOf = (node: NodeId): string | undefined => view.nodes.get(node) && lossOf(view, node);
   const nodeId = nodes.find((node) => obstacleOf(node) === undefined);
   const obstacle = nodes.map(obstacleOf).find(Boolean);
   if (obstacle !== undefined && (nodeId === undefined || users.length > 0))

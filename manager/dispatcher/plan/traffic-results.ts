@@ -1,12 +1,9 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../../store/changes.ts';
-import { runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isEndpoint } from './rows.ts';
 
-/** Agents since this release repeat a passed check when they see that the task's endpoint is shut. */
-const REPEATS_SINCE = '0.6.0';
 const MESSAGE = 'started, and has not passed its traffic check since its node went down';
 
 /**
@@ -14,7 +11,6 @@ const MESSAGE = 'started, and has not passed its traffic check since its node we
  * its reports are stored, and a former primary would get connections in between.
  */
 export function discardTrafficResults(view: StoreView, nodeId: NodeId): Change[] {
-  if (!runsRelease(view.nodes.get(nodeId), REPEATS_SINCE)) return [];
   return view.tasks
     .byNode(nodeId)
     .filter(({ status }) => status.state === TaskState.Running && status.passesTraffic)

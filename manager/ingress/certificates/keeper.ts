@@ -10,7 +10,6 @@ import { failureAfter } from '../../orchestrator/certificates/retries.ts';
 import type { LocalStep } from '../../orchestrator/certificates/steps.ts';
 import { planCertificates } from '../../orchestrator/certificates/steps.ts';
 import type { WantedFromSecret } from '../../orchestrator/certificates/wanted.ts';
-import { mayWriteTable } from '../../store/releases.ts';
 import type { StoreEvent, StoreView } from '../../store/view.ts';
 import type { CertificateModules } from './acme/job.ts';
 import { AcmeJobs } from './acme/jobs.ts';
@@ -55,7 +54,7 @@ function hasWork({ services, certificates, issuers, accessPorts }: StoreView): b
 async function takeSteps(modules: CertificateModules, jobs: AcmeJobs): Promise<number> {
   const view = modules.store.view();
   const nowMs = Math.floor(modules.clock.wallMs());
-  if (view.cluster === undefined || !mayWriteTable('certificate', view, nowMs)) return Infinity;
+  if (view.cluster === undefined) return Infinity;
   const plan = planCertificates(view, nowMs);
   jobs.follow(view, plan);
   if (plan.local.length === 0) return plan.nextAtMs - nowMs;

@@ -13,7 +13,6 @@ import {
   nextList,
   whySuspect,
 } from '../../orchestrator/dns/list.ts';
-import { mayWriteTable } from '../../store/releases.ts';
 import type { StoreEvent } from '../../store/view.ts';
 
 export interface ListModules extends DutyModules {
@@ -49,8 +48,7 @@ export class ListKeeper implements Duty {
     const expects = [{ table: 'addressList', id, version: stored?.version ?? 0 }] as const;
     if (stored && !needsList(view))
       await store.update({ expects, changes: [{ kind: 'delete', table: 'addressList', id }] });
-    if (!needsList(view) || isSuspended(view) || !mayWriteTable('addressList', view, clock.wallMs()))
-      return undefined;
+    if (!needsList(view) || isSuspended(view)) return undefined;
     const nodes = nextList(view, {
       healthyMs: this.#healthy.extend(healthyNodes(view), clock.monotonicMs()),
       failingMs: this.#failing.extend(failing, clock.monotonicMs()),

@@ -1,7 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { type DutyModules, runDuty } from '../../leader/duty.ts';
-import { mayWriteTable } from '../../store/releases.ts';
 import type { Store, StoreEvent, StoreView } from '../../store/view.ts';
 import { findProblemsInSlices } from '../status/in-slices.ts';
 import type { ProblemContext } from '../status/problems/context.ts';
@@ -18,7 +17,7 @@ const CHECK_EVERY_MS = 5_000;
 
 /**
  * Judges and sends alerts while this manager leads. Runs until the signal aborts. Until a receiver is added it neither
- * searches nor writes, so the state of a cluster without one stays readable for release 0.3.0.
+ * searches nor writes.
  */
 export async function keepAlerts(given: AlertModules, signal: AbortSignal): Promise<void> {
   const { store } = given;
@@ -35,11 +34,11 @@ export async function keepAlerts(given: AlertModules, signal: AbortSignal): Prom
 }
 
 function keepJudging(modules: Modules, signal: AbortSignal): Promise<void> {
-  const { store, clock } = modules;
+  const { store } = modules;
   let judge: Judge | undefined;
   const step = async (): Promise<number | undefined> => {
     judge = isInUse(store.view()) ? (judge ?? new Judge(modules)) : undefined;
-    if (mayWriteTable('alert', store.view(), clock.wallMs())) await judge?.check();
+    await judge?.check();
     return judge && CHECK_EVERY_MS;
   };
   const concerns = ({ table }: StoreEvent): boolean =>

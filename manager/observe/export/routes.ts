@@ -9,9 +9,8 @@ import { emptyReply, json } from '#proto/http/types.ts';
 import { ConditionKind, conditionsOf } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
-import { EXPORT, EXPORT_SIGNALS } from '#proto/types/settings/export.ts';
+import { EXPORT_SIGNALS } from '#proto/types/settings/export.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import { isOlderEngine } from '#proto/types/version.ts';
 import { bodyOf } from '../../access/login/bodies.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
@@ -81,8 +80,6 @@ function exportView(settings: ExportSettings, nodes: Iterable<Node>): ExportView
 
 function failureOf(node: Node): string | undefined {
   if (node.status.state === 'down') return 'it is down';
-  if (isOlderEngine(node.description?.engine.version ?? '', EXPORT.release))
-    return `it is too old: upgrade it to ${EXPORT.release}`;
   return conditionsOf(node).find(({ kind }) => kind === ConditionKind.ExportFailing)?.message;
 }
 

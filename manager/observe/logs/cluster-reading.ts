@@ -201,7 +201,6 @@ function isNew(record: NodeRecord, position: Position): boolean {
 }
 
 function reasonOf(error: unknown): string {
-  if (codeOf(error) === 'NOT_IMPLEMENTED') return 'its release is too old: upgrade it';
   const failure = transportFailureOf(error);
   return failure ? `its daemon does not respond at ${failure.addr} (${failure.cause})` : messageOf(error);
 }

@@ -1,11 +1,10 @@
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { projectIdOf } from '#proto/types/access/project-id.ts';
 import { type LineConditions, type LogRights, unknownNameWarning } from '#proto/types/log-search.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import {
   ClusterReading,
@@ -71,8 +70,6 @@ function nodeLogOf(query: LogSearchQuery, { store, dialer }: ClusterReadingModul
     marksBacklog: true,
     isOn: () => true,
     read(addr, node, range, signal) {
-      if (before + after > 0 && !runsRelease(node, '0.5.0'))
-        throw new ShoalError('NOT_IMPLEMENTED', 'the node adds no context');
       const view = store.view();
       if (last?.version !== view.version) last = { version: view.version, rights: rightsOf(view, caller) };
       const rights = last.rights && { rights: { ...last.rights, nodeId: node.id } };

@@ -12,8 +12,7 @@ import { autoscalingOf } from './settings.ts';
 export const autoscaleController: Controller = {
   name: 'autoscale',
   plan(view, { scope, scaleAdvice }) {
-    // Releases before 0.3.0 cannot read `scaleService`. `keepsRevisions` shows that no manager runs such a release.
-    if (scaleAdvice === undefined || !view.cluster?.keepsRevisions) return EMPTY_PLAN;
+    if (scaleAdvice === undefined) return EMPTY_PLAN;
     const services = servicesInScope(view, scope);
     return { changes: services.flatMap((service) => planService(service, scaleAdvice.get(service.id))) };
   },

@@ -2,7 +2,6 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../../store/changes.ts';
-import { mayWriteTable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Controller } from '../controller.ts';
 import { servicesInScope } from '../in-scope.ts';
@@ -14,14 +13,14 @@ const UNUSED_MAX = 10_000;
 
 /**
  * Stores the host name that a slot inherits, before the reaper deletes the task that had it. It waits until that task is
- * replaced or removed, because no manager can return to release 0.5.0 afterwards.
+ * replaced or removed, so that most slots need no row.
  */
 export const hostnameController: Controller = {
   name: 'hostnames',
-  plan(view, { scope, nowMs }) {
+  plan(view, { scope }) {
     const services = servicesInScope(view, scope).filter(keepsHostnames);
     const changes = services.flatMap((service) => planService(view, service));
-    if (changes.length === 0 || !mayWriteTable('hostname', view, nowMs)) return EMPTY_PLAN;
+    if (changes.length === 0) return EMPTY_PLAN;
     return { changes: [...changes, ...dropUnused(view)] };
   },
 };

@@ -3,7 +3,6 @@ import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { hasFailed } from '#proto/types/verdict.ts';
-import { managersRun } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type BalancingContext, BalancingNodes } from '../release.ts';
 import type { ServiceState } from '../service-state.ts';
@@ -12,16 +11,14 @@ import { currentVerdictOf } from './verdicts.ts';
 
 /* A change of routes, such as the start of a maintenance, replaces no task. It has succeeded when the ingress nodes have applied it. */
 
-/** Older managers do not report the applied versions after such a change. */
-const REPORTS_SINCE = '0.6.0';
-
 /** Whether the current spec has changed the service's routes, and the leader has not confirmed that yet. */
 export function awaitsRoutes(view: StoreView, service: Service): boolean {
   const verdict = currentVerdictOf(view, service);
   if (verdict && !(hasFailed(verdict) && verdict.cause?.kind === 'not-ready')) return false;
   const before = view.revisionsOf(service.id).findLast((row) => row.specVersion < service.specVersion);
-  if (!before || sameValue(routesOf({ labels: before.serviceLabels }), routesOf(service.spec))) return false;
-  return managersRun(view, REPORTS_SINCE);
+  return (
+    before !== undefined && !sameValue(routesOf({ labels: before.serviceLabels }), routesOf(service.spec))
+  );
 }
 
 /** Returns the judgement that takes the place of a success while an ingress node has the earlier routes. */

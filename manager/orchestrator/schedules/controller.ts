@@ -15,8 +15,6 @@ import { type ScheduleSettings, scheduleIn } from './settings.ts';
 export const scheduledJobController: Controller = {
   name: 'scheduled-jobs',
   plan(view, { nowMs, scope }) {
-    // Releases before 0.3.0 cannot read `setJobSchedule`. `keepsRevisions` shows that no manager runs such a release.
-    if (!view.cluster?.keepsRevisions) return EMPTY_PLAN;
     return joinPlans(jobStates(view, scope).map((state) => planService(state, nowMs)));
   },
 };

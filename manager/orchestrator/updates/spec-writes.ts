@@ -4,7 +4,7 @@ import type { UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { Change } from '../../store/changes.ts';
 import type { ServiceState } from '../service-state.ts';
-import { stableVersionOf, withStableRevision } from './stable-revision.ts';
+import { stableVersionOf } from './stable-revision.ts';
 
 /** How a deployment writes a spec. */
 interface SpecWrite {
@@ -48,6 +48,6 @@ export const NOT_UPDATED = { state: 'completed', startedAtMs: 0, message: '', ta
 export function resumeChanges(state: ServiceState): Change[] {
   const { id: serviceId, update } = state.service;
   if (update?.state !== 'paused' && update?.state !== 'rollback_paused') return [];
-  const resumed = withStableRevision(state, NOT_UPDATED, stableVersionOf(state, update));
+  const resumed = { ...NOT_UPDATED, stableVersion: stableVersionOf(state, update) };
   return [{ kind: 'setUpdateStatus', serviceId, update: resumed }];
 }

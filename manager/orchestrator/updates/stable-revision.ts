@@ -1,9 +1,7 @@
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
 import { hasFailed, ranWell } from '#proto/types/verdict.ts';
-import { isOlderEngine, STABLE_REVISIONS } from '#proto/types/version.ts';
 import { keptSpecOf } from '../../store/kept-spec.ts';
-import type { StoreView } from '../../store/view.ts';
 import { judgedRevisionsOf } from '../rollout/verdicts.ts';
 import { routesOfOthers } from '../routes/book.ts';
 import { isRollback, openCanaryOf, type ServiceState } from '../service-state.ts';
@@ -12,8 +10,7 @@ import { haveSameTasks } from '../task-difference.ts';
 
 /*
  * Finds the stable revision of a service: the last revision that ran well, to which a failed update rolls back. Each update
- * inherits it from the previous update. The update status names it only if it differs from the previous spec, so that
- * ordinary updates write nothing that release 0.3.0 cannot read.
+ * inherits it from the previous update. The update status names it only if it differs from the previous spec.
  */
 
 /** The spec version that stands for "no revision ran well". */
@@ -30,23 +27,8 @@ export function stableVersionOf(state: ServiceState, status: UpdateStatus): numb
   return replaced ?? previousVersion(state);
 }
 
-/** Adds the stable revision to the status, unless a manager runs a release that cannot read the field. */
-export function withStableRevision(
-  { view }: ServiceState,
-  status: UpdateStatus,
-  stableVersion: number,
-): UpdateStatus {
-  return hasOlderManager(view) ? status : { ...status, stableVersion };
-}
-
 export function withoutStableRevision({ stableVersion: _, ...status }: UpdateStatus): UpdateStatus {
   return status;
-}
-
-function hasOlderManager({ nodes }: StoreView): boolean {
-  for (const { manager, description } of nodes.all())
-    if (manager && isOlderEngine(description?.engine.version ?? '', STABLE_REVISIONS.release)) return true;
-  return false;
 }
 
 /** Returns the status of an update that begins, with its stable revision. */
@@ -55,7 +37,7 @@ export function inheritStableRevision(state: ServiceState, status: UpdateStatus)
   // Use the newest revision with the same tasks, so that a rollback keeps later changes of labels or update settings.
   const newest = versionsBefore(state).findLast((each) => isAlike(state, each, version)) ?? version;
   const isUsual = newest === previousVersion(state) && !state.isSameTask(newest);
-  return isUsual ? status : withStableRevision(state, status, newest);
+  return isUsual ? status : { ...status, stableVersion: newest };
 }
 
 function lastStableVersion(state: ServiceState): number {
@@ -110,7 +92,7 @@ export function requestedRollback(
   const target = openCanaryOf(state.service) && rollbackTarget(state, before);
   if (target && !('refusal' in target)) return { update, ...target };
   const stable = stableVersionOf(state, before);
-  return { update: stable === previousVersion(state) ? update : withStableRevision(state, update, stable) };
+  return { update: stable === previousVersion(state) ? update : { ...update, stableVersion: stable } };
 }
 
 function previousVersion({ service }: ServiceState): number {

@@ -1,11 +1,8 @@
-import type { Node } from '#proto/types/objects.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { isOlderEngine } from '#proto/types/version.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeCopy, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
-import { SCHEMA } from '../../store/schema.ts';
 import type { StoreView } from '../../store/view.ts';
-import { hasStarted, locate } from './adoption.ts';
+import { locate } from './adoption.ts';
 import { isOnNode } from './bindings.ts';
 import { gatheredUses } from './sharing.ts';
 import { isUnused, uidPrefixOf } from './unused.ts';
@@ -18,7 +15,7 @@ type Row = Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'copies' | 'operati
 
 /** Returns the `data` of a volume from now on; undefined if it is not followed. */
 export function dataOf(view: StoreView, row: Row, uses: readonly Use[]): VolumeData | undefined {
-  const data = row.data && withReports(view, row, withUse(view, row, row.data), uses);
+  const data = row.data && withReports(view, row, withUse(view, row, row.data));
   if (row.operation !== undefined) return data;
   if (!isFollowed(row, data, uses)) return undefined;
   const known = data ?? { stamp: newStamp(view, row), state: 'new', isUnused: true };
@@ -59,7 +56,7 @@ function newStamp(view: StoreView, { wasRemoved }: Row): VolumeStamp {
 }
 
 /** Returns the data as its node, or a node with a newer generation, has reported it. */
-function withReports(view: StoreView, row: Row, data: VolumeData, uses: readonly Use[]): VolumeData {
+function withReports(view: StoreView, row: Row, data: VolumeData): VolumeData {
   const newer = newerCopyOf(row);
   const { pendingLoad: _, ...loaded } = confirmed(data);
   if (newer?.folder?.stamp)
@@ -69,8 +66,7 @@ function withReports(view: StoreView, row: Row, data: VolumeData, uses: readonly
   const rejoined = isRemoved && !row.operation && (rejoinedCopyOf(row) ?? copyBesideOthersOf(view, row));
   if (rejoined) return { ...confirmed(data), nodeId: rejoined.nodeId };
   const own = row.copies.find(({ nodeId }) => nodeId === data.nodeId);
-  if (isSameStamp(own?.folder?.stamp, data.stamp)) return { ...data, state: 'ready' };
-  return data.state === 'new' && hasRunUnreported(view, data, uses) ? { ...data, state: 'found' } : data;
+  return isSameStamp(own?.folder?.stamp, data.stamp) ? { ...data, state: 'ready' } : data;
 }
 
 export function confirmed({ isUnconfirmed: _, ...data }: VolumeData): VolumeData {
@@ -116,16 +112,4 @@ function copyBesideOthersOf(
       isSameStamp(folder?.stamp, data?.stamp) &&
       former.some((other) => rejoinedCopyOf(other)?.nodeId === nodeId),
   );
-}
-
-/** Whether the release of a node stamps and reports its folders. */
-export function knowsVolumes({ description }: Node): boolean {
-  return !isOlderEngine(description?.engine.version ?? '', SCHEMA.volume.since.release);
-}
-
-/** Whether a task has used the volume on a node that does not report its folders. */
-function hasRunUnreported({ nodes }: StoreView, { nodeId }: VolumeData, uses: readonly Use[]): boolean {
-  const node = nodeId && nodes.get(nodeId);
-  if (node === undefined || knowsVolumes(node)) return false;
-  return uses.some(({ tasks }) => tasks.some((task) => task.nodeId === nodeId && hasStarted(task)));
 }

@@ -5,12 +5,11 @@ import { isJob } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
-import { nodeNameOf } from '../slots.ts';
 import { tasksByVolume } from './bindings.ts';
 import { whyBusy } from './operations/begin.ts';
 import { lossOf } from './operations/nodes.ts';
 import { findVolume } from './operations/requests.ts';
-import { knowsSharing, liveCopiesOf } from './sharing.ts';
+import { liveCopiesOf } from './sharing.ts';
 
 /**
  * Returns the node that gets all files of a volume, and the others with a folder. That is the node of the data, or else that
@@ -39,9 +38,6 @@ export function mergeOf(
 }
 
 function whyUnable(view: StoreView, id: NodeId): string | undefined {
-  const node = view.nodes.get(id);
-  if (node !== undefined && !knowsSharing(node))
-    return `upgrade ${nodeNameOf(view.nodes, id)} to Shoal 0.5.0 or later first`;
   const loss = lossOf(view, id);
   return (
     loss && `${loss}: bring it back, or give up its directory with "shoal volume rm --force --node NODE"`

@@ -6,7 +6,6 @@ import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { openLossesOf } from '#proto/types/volumes/losses.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../store/changes.ts';
-import { mayWriteTable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Controller, Plan, Scope } from '../controller.ts';
 import { volumesInScope } from '../in-scope.ts';
@@ -14,7 +13,7 @@ import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
 import { stackOf } from '../stacks.ts';
 import { hasStarted } from './adoption.ts';
 import { boundTasksOf, isOnNode } from './bindings.ts';
-import { dataOf, knowsVolumes, newerCopyOf } from './data.ts';
+import { dataOf, newerCopyOf } from './data.ts';
 import { hasLabelsToShare, sharedLabelsOf } from './shared-labels.ts';
 import { labelsOf, usersOf } from './users.ts';
 import { type Use, usesOf } from './uses.ts';
@@ -23,8 +22,6 @@ type Row = Omit<Volume, keyof Stored>;
 
 /** A row that has nothing but outcomes stays this long after the last, so that the client that waits for it can read it. */
 const OUTCOME_KEPT_MS = 60_000;
-/** A manager of an older release that is down stops counting after some time, without an event. */
-const RELEASES_CHECKED_EVERY_MS = 60_000;
 
 /**
  * Keeps the rows of volumes: their users, their labels, and where their data is. Stops tasks that are bound to a volume and
@@ -35,7 +32,6 @@ export const volumeController: Controller = {
   plan(view, { scope, nowMs }) {
     const uses = usesInScope(view, scope);
     if (uses.size === 0) return EMPTY_PLAN;
-    if (!mayWriteTable('volume', view, nowMs)) return waitUntil(nowMs + RELEASES_CHECKED_EVERY_MS);
     const pass = { nowMs, sharesLabels: hasLabelsToShare(view) };
     return joinPlans([...uses].map(([name, ofVolume]) => planVolume(view, name, ofVolume, pass)));
   },
@@ -97,7 +93,7 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
   const wasRemoved = hasTracesOfRemoved({ ...before, copies }, uses);
   const known = { ...before, copies, labels: labels ?? {}, wasRemoved };
   const data = dataOf(view, known, uses);
-  const createdBy = isEmpty(before) || isOnlyBackup(before) ? creatorOf(view, uses) : before.createdBy;
+  const createdBy = isEmpty(before) || isOnlyBackup(before) ? creatorOf(uses) : before.createdBy;
   return {
     ...kept,
     copies,
@@ -117,11 +113,15 @@ function isOnlyBackup({ id, users, data, createdBy }: Row): boolean {
   return isUnclaimed && data?.pendingLoad?.from.volume === id && data.replacement?.former === undefined;
 }
 
-/** Returns the stack that declares a volume which no node has. An external volume lacks the stack's label. */
-function creatorOf({ nodes }: StoreView, [first]: readonly Use[]): string | undefined {
+/**
+ * Returns the stack that declares a volume which no node has. An external volume lacks the stack's label. If a task has started
+ * before the volume had a row, as in the state of release 0.3.0, the volume may be older than the stack.
+ */
+function creatorOf(uses: readonly Use[]): string | undefined {
+  const [first] = uses;
+  if (uses.some(({ tasks }) => tasks.some(hasStarted))) return undefined;
   const stack = first && stackOf(first.service);
-  if (stack === undefined || first?.mount.volume?.labels?.[STACK_LABEL] !== stack) return undefined;
-  return [...nodes.all()].every(knowsVolumes) ? stack : undefined;
+  return first?.mount.volume?.labels?.[STACK_LABEL] === stack ? stack : undefined;
 }
 
 /** Whether a user has removed the data, and there are still copies or tasks from which it could be adopted again. */

@@ -1,9 +1,7 @@
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import { FAILOVERS } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { managersRun } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { groupOf } from './operations/group.ts';
 
@@ -16,10 +14,7 @@ const SHARED: readonly string[] = [onNodeLoss, nodeLossDelayMs, standbyEveryMs, 
 
 /** Whether any volume has labels that others could follow. */
 export function hasLabelsToShare(view: StoreView): boolean {
-  return (
-    Iterator.from(view.volumes.all()).some((volume) => rankOf(volume) > 0) &&
-    managersRun(view, FAILOVERS.release)
-  );
+  return Iterator.from(view.volumes.all()).some((volume) => rankOf(volume) > 0);
 }
 
 /** Returns the labels that a volume takes from the others of its tasks; undefined if none. */

@@ -1,11 +1,10 @@
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Node, Service } from '#proto/types/objects.ts';
+import type { Service } from '#proto/types/objects.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { isOneOff, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Volume, VolumeCopy, VolumeStamp, VolumeUser } from '#proto/types/volumes/volume.ts';
-import { managersRun, runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodesWithFolder } from './adoption.ts';
 import { isOnNode } from './bindings.ts';
@@ -68,19 +67,7 @@ function nodesInUse({ tasks }: Use): NodeId[] {
 
 /** Replicas write side by side anyway, so a task may start before the one that it replaces has stopped. */
 export function mayOverlap(view: StoreView, { service }: Use, nodeId: NodeId | undefined): boolean {
-  const node = nodeId && view.nodes.get(nodeId);
-  return (
-    hasSeveralTasks(service.spec) && node !== undefined && knowsSharing(node) && managersKnowSharing(view)
-  );
-}
-
-/** A leader of an older release would spread the replicas again. */
-export function managersKnowSharing(view: StoreView): boolean {
-  return managersRun(view, PLACE_SETTINGS.sharesVolumes.since);
-}
-
-export function knowsSharing(node: Node): boolean {
-  return runsRelease(node, PLACE_SETTINGS.sharesVolumes.since);
+  return hasSeveralTasks(service.spec) && nodeId !== undefined && view.nodes.get(nodeId) !== undefined;
 }
 
 /** Returns the copies with a folder, except those of an earlier generation: their nodes set them aside, at the latest when they return. */

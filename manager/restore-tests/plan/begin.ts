@@ -12,17 +12,15 @@ import { requireLoadable } from '#proto/types/volumes/contents.ts';
 import type { BackupOfVolume } from '#proto/types/volumes/moments.ts';
 import { volumesOf } from '#proto/types/volumes/moments.ts';
 import type { TestRun } from '#proto/types/volumes/restore-test.ts';
-import { ISOLATED_LABEL, RESTORE_TESTS } from '#proto/types/volumes/restore-test.ts';
+import { ISOLATED_LABEL } from '#proto/types/volumes/restore-test.ts';
 import type { CreationContext } from '../../control/networks.ts';
 import { newNetwork } from '../../control/networks.ts';
-import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { OperationContext } from '../../orchestrator/volumes/operations/operation.ts';
 import { put, settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
 import { beginRestore } from '../../orchestrator/volumes/operations/restores.ts';
 import { putOwner } from '../../projects/names.ts';
 import type { Change } from '../../store/changes.ts';
-import { runsRelease } from '../../store/releases.ts';
 import type { Draft } from '../../store/view.ts';
 import type { Catalog } from '../../volumes/restores/catalog.ts';
 import { volumesOfStack } from '../../volumes/restores/catalog.ts';
@@ -56,7 +54,6 @@ const WARNINGS_MAX = 20;
 
 /** Creates the network of the temporary stack, and begins the downloads. Throws why the test fails. */
 export function beginDownloads(given: Test, context: Context): Step {
-  checkReleases(given);
   const { sets, skipped } = newestMomentOf(given, context.catalog);
   const backups = sets.flatMap((set) => set.backups);
   const momentAtMs = Math.max(...sets.map(({ atMs }) => atMs));
@@ -73,16 +70,6 @@ export function beginDownloads(given: Test, context: Context): Step {
   const changes = [...objects, ...downloadsOf(test, backups, context)];
   const mounted = run.volumes.filter((name) => mountedVolumesOf(test).includes(name));
   return { run: { ...run, mounted, warnings: warningsOf(test, skipped) }, changes };
-}
-
-/** A task without a volume may come to any node, and an older one would not isolate it. */
-function checkReleases({ view: { nodes } }: Test): void {
-  const { release } = RESTORE_TESTS;
-  const old = [...nodes.all()].find(
-    (node) => node.spec.availability === 'active' && !runsRelease(node, release),
-  );
-  if (old)
-    throw refused(`node ${nodeNameOf(nodes, old.id)} needs Shoal ${release}: upgrade, pause or remove it`);
 }
 
 /** Returns the volumes of a stack that should have a backup. */

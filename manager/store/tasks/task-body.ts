@@ -8,7 +8,7 @@ import type { StringTable } from './string-table.ts';
 
 /*
  * Encodes the fields of a task that have no column. Snapshots contain the same bytes: existing flags and fields must
- * keep their meaning. A new field goes to the end, without a flag: release 0.5.0 takes any higher flag for a failed traffic check.
+ * keep their meaning. A new field goes to the end.
  */
 
 /** The fields stored in columns. */

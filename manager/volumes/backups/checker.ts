@@ -13,7 +13,6 @@ import {
   usedRepositories,
 } from '../../control/repository-checks.ts';
 import { type DutyModules, runDuty } from '../../leader/duty.ts';
-import { managersRun } from '../../store/releases.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { StoreEvent } from '../../store/view.ts';
 import { markMissingBackups } from './missing.ts';
@@ -24,7 +23,6 @@ export interface CheckerModules extends DutyModules {
   readonly repositories: Pick<Repositories, 'verify' | 'list'>;
 }
 
-const RELEASE = '0.5.0';
 const PAUSE_MS = 500;
 const ERROR_CHARS_MAX = 1_000;
 
@@ -44,7 +42,7 @@ export function keepRepositoriesChecked(modules: CheckerModules, signal: AbortSi
 async function takeStep(modules: CheckerModules, signal: AbortSignal): Promise<number> {
   const { store, clock } = modules;
   const [view, nowMs] = [store.view(), Math.floor(clock.wallMs())];
-  if (view.cluster === undefined || !managersRun(view, RELEASE)) return Infinity;
+  if (view.cluster === undefined) return Infinity;
   const [repositoryChecks, used] = [currentChecks(view, nowMs), usedRepositories(view)];
   if (!sameValue(repositoryChecks, view.cluster.repositoryChecks ?? []))
     await store.update(withBackupState(view.cluster, { repositoryChecks }));

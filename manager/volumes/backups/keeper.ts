@@ -6,7 +6,6 @@ import { isAt } from '#proto/types/volumes/parts.ts';
 import { isSwarmsPassword, repositoryOfManagers } from '#proto/types/volumes/repository.ts';
 import { backupDueAtMs, withBackupState } from '../../control/backup-state.ts';
 import { type DutyModules, runDuty } from '../../leader/duty.ts';
-import { mayWriteTable } from '../../store/releases.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { StoreEvent, StoreView } from '../../store/view.ts';
 import { hasParts, partOf } from './parts.ts';
@@ -49,8 +48,6 @@ async function takeStep(modules: BackupKeeperModules, signal: AbortSignal): Prom
   const nowMs = Math.floor(clock.wallMs());
   const waitMs = (backupDueAtMs(cluster, nowMs, lastDeploymentEndMs(view)) ?? Infinity) - nowMs;
   if (waitMs > 0) return waitMs;
-  // The state of backups came with the same release as the table of volumes.
-  if (!mayWriteTable('volume', view, nowMs)) return Infinity;
   await store.update(withBackupState(cluster, { backup: { ...cluster.backup, startedAtMs: nowMs } }));
   return 0;
 }

@@ -15,7 +15,7 @@ import { hasBackupsIn, isSwarmsPassword } from '#proto/types/volumes/repository.
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { exposedBackups } from '../../orchestrator/volumes/exposed-backups.ts';
 import { recordedBackups } from '../../orchestrator/volumes/missing-backups.ts';
-import { managersRun, runsRelease } from '../../store/releases.ts';
+import { managersRun } from '../../store/releases.ts';
 import { compareTexts } from '../../store/tree.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isUndivided, partOf, recordedParts } from './parts.ts';
@@ -34,7 +34,6 @@ interface Modules {
   readonly dialer: Pick<RpcDialer, 'client'>;
 }
 
-const RELEASE = '0.5.0';
 const PARTS_RELEASE = '0.7.0';
 /** A trial may have to wait for a connection. restic itself gives up on a silent repository within a minute. */
 const TRIAL_MS_MAX = 15 * 60_000;
@@ -139,7 +138,6 @@ async function tryOn(
 ): Promise<Omit<TriedRepositoryView['Nodes'][number], 'Name'>> {
   const address = node.description?.peerAddr;
   if (node.status.state !== 'ready' || !address) return { Skipped: `it is ${node.status.state}` };
-  if (!runsRelease(node, RELEASE)) return { Error: `upgrade it to Shoal ${RELEASE} or later` };
   try {
     const client = dialer.client('NodeBackups', address, 'node');
     await client.tryRepository(repositoryAccess.toWire(access), { signal, timeoutMs: TRIAL_MS_MAX });

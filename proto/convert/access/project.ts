@@ -1,8 +1,7 @@
 import type * as wire from '../../gen/shoal.ts';
 import type { Owner, Project, Quota } from '../../types/access/project.ts';
 import { rowConverter } from '../common.ts';
-import { EXPIRING_STACKS } from '../deployment.ts';
-import { flag, list, messageConverter, optional, since, text, uint64 } from '../shape.ts';
+import { flag, list, messageConverter, optional, text, uint64 } from '../shape.ts';
 import { maker } from './login.ts';
 
 const quota = messageConverter<Quota, wire.Quota>('quota', {
@@ -18,8 +17,8 @@ export const project = rowConverter<Project, wire.Project>('project', {
   exceptions: list(text),
   quota,
   hasFixedStacks: optional(flag),
-  previewDomain: optional(since(EXPIRING_STACKS, text)),
-  lifetimeMsMax: optional(since(EXPIRING_STACKS, uint64)),
+  previewDomain: optional(text),
+  lifetimeMsMax: optional(uint64),
 });
 
 export const owner = rowConverter<Owner, wire.Owner>('owner', {

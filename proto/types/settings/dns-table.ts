@@ -45,45 +45,38 @@ export const DNS_SETTINGS = {
     label: 'shoal.dns.provider',
     type: types.oneOf('cloudflare', 'hetzner', 'rfc2136'),
     help: "The leader sets DNS records at this provider: those of routes' hosts, and those that certificates for wildcards need.",
-    since: '0.6.0',
   },
   dnsSecret: {
     label: 'shoal.dns.secret',
     type: nameOfA('secret'),
     help: "This secret has the DNS provider's API token, or the TSIG key.",
-    since: '0.6.0',
   },
   dnsServer: {
     label: 'shoal.dns.server',
     type: SERVER,
     help: "For `rfc2136`, the name server that takes updates. For other providers, a URL in place of their API's.",
-    since: '0.6.0',
   },
   dnsKeepsRecords: {
     label: 'shoal.dns.records',
     type: types.BOOLEAN,
     fallback: 'false',
     help: "The leader keeps the A and AAAA records of routes' hosts at the healthy ingress nodes. Otherwise the provider only serves certificates.",
-    since: '0.6.0',
   },
   dnsExcept: {
     label: 'shoal.dns.except',
     type: HOSTS,
     help: 'The leader leaves the A and AAAA records of these hosts alone.',
-    since: '0.6.0',
   },
   dnsTtlMs: {
     label: 'shoal.dns.ttl',
     type: types.duration('1s', '10m', '60s'),
     fallback: '60s',
     help: 'The TTL of A and AAAA records. A reboot waits this long after it has removed an address, also through the address hook.',
-    since: '0.6.0',
   },
   addressHook: {
     label: 'shoal.ingress.address-hook',
     type: nameOfA('service'),
     help: 'A one-off task of this service gets `set ADDRESS…` whenever the addresses of the healthy ingress nodes change.',
-    since: '0.6.0',
   },
 } as const satisfies Record<string, Setting>;
 
@@ -92,6 +85,5 @@ export const DNS_NODE_SETTINGS = {
     label: 'shoal.ingress.addresses',
     type: ADDRESSES,
     help: "Where visitors reach the node, for DNS records and the address hook. Default: the node's advertised address, or a public one in `shoal.public-address` or `shoal.ssh` if that is private.",
-    since: '0.6.0',
   },
 } as const satisfies Record<string, Setting>;

@@ -1,7 +1,4 @@
 import type { LabelMap } from '../specs.ts';
-import type { Need } from '../version.ts';
-
-export const EXPORT: Need = { release: '0.4.0', what: 'the settings of the export by OTLP' };
 
 export const EXPORT_SIGNALS = ['logs', 'metrics'] as const;
 export type ExportSignal = (typeof EXPORT_SIGNALS)[number];

@@ -25,31 +25,25 @@ const IMAGE: ValueType<string> = {
   parse: (text) => (text === '' || text.includes('{{') ? undefined : text),
 };
 
-const FOLDER = { since: '0.5.0' } as const;
-
 export const FOLDER_SETTINGS = {
   folder: {
     label: 'shoal.volume.folder',
     type: plainText('a relative path, such as ./data'),
     help: 'Set by `shoal deploy`: the volume has this directory of the project below `files`.',
-    ...FOLDER,
   },
   filesImage: {
     label: 'shoal.volume.folder.files',
     type: IMAGE,
     help: "Set by `shoal deploy`: before a task starts, the mounted path gets what has changed in this image's `/files`.",
-    ...FOLDER,
   },
   dataImage: {
     label: 'shoal.volume.folder.data',
     type: IMAGE,
     help: "Set by `shoal deploy`: while the volume is empty, it gets this image's `/files`.",
-    ...FOLDER,
   },
   folderOwner: {
     label: 'shoal.volume.folder.owner',
     type: FOLDER_OWNER,
     help: 'Set by `shoal deploy`: the mounted directory gets this owner and mode as long as it still has the default ones.',
-    ...FOLDER,
   },
 } as const satisfies Record<string, Setting>;

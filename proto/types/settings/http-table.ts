@@ -6,7 +6,7 @@ import * as types from './value-types.ts';
 
 export const ROUTE_PREFIX = 'shoal.http.';
 
-const ROUTE = { since: '0.4.0', modes: ['replicated', 'global'] } as const;
+const ROUTE = { modes: ['replicated', 'global'] } as const;
 
 /** The labels of a service's unnamed route. Further routes have a name before the key: `shoal.http.NAME.host`. */
 export const ROUTE_SETTINGS = {
@@ -80,7 +80,6 @@ export const ROUTE_SETTINGS = {
     type: types.oneOf('safe', 'all'),
     help: 'With `all`, POSTs use keep-alive connections to tasks, too. That is faster, but one gets status 502 if its task closes the connection just then. Default: `safe`.',
     ...ROUTE,
-    since: '0.6.0',
   },
   certificateSecret: {
     label: 'shoal.http.certificate',
@@ -193,35 +192,30 @@ export const ROUTE_SETTINGS = {
     type: http.nameOfA('secret'),
     help: 'This secret has a key. Browsers that have opened the route with `?shoal-bypass=KEY` get past the maintenance page.',
     ...ROUTE,
-    since: '0.6.0',
   },
   errorConfig: {
     label: 'shoal.http.error-page',
     type: http.nameOfA('config'),
     help: 'This config has the HTML page for the statuses 502, 503 and 504 that Shoal sends in place of a task.',
     ...ROUTE,
-    since: '0.6.0',
   },
   error502Config: {
     label: 'shoal.http.error-page-502',
     type: http.nameOfA('config'),
     help: 'Like `error-page`, only for status 502: the task has failed.',
     ...ROUTE,
-    since: '0.6.0',
   },
   error503Config: {
     label: 'shoal.http.error-page-503',
     type: http.nameOfA('config'),
     help: 'Like `error-page`, only for status 503: no task runs.',
     ...ROUTE,
-    since: '0.6.0',
   },
   error504Config: {
     label: 'shoal.http.error-page-504',
     type: http.nameOfA('config'),
     help: 'Like `error-page`, only for status 504: the task has not responded in time.',
     ...ROUTE,
-    since: '0.6.0',
   },
   allowsUnencrypted: {
     label: 'shoal.http.allow-unencrypted',
@@ -232,103 +226,86 @@ export const ROUTE_SETTINGS = {
   },
 } as const satisfies Record<string, Setting>;
 
-const SWARM = { since: '0.4.0' } as const;
-
 export const INGRESS_SETTINGS = {
   ingressNodes: {
     label: 'shoal.ingress.nodes',
     type: http.NODE_SELECTOR,
     help: 'Only nodes with this label serve routes. Default: all nodes.',
-    ...SWARM,
   },
   httpPort: {
     label: 'shoal.ingress.http-port',
     type: http.PORT,
     fallback: '80',
     help: 'Ingress nodes take plain HTTP on this port.',
-    ...SWARM,
   },
   httpsPort: {
     label: 'shoal.ingress.https-port',
     type: http.PORT,
     fallback: '443',
     help: 'Ingress nodes take HTTPS on this port.',
-    ...SWARM,
   },
   trustedProxies: {
     label: 'shoal.ingress.trusted-proxies',
     type: http.SUBNETS,
     help: 'The headers X-Forwarded-For, -Proto and -Host are trusted only from these addresses.',
-    ...SWARM,
   },
   proxyProtocolFrom: {
     label: 'shoal.ingress.proxy-protocol',
     type: http.SUBNETS,
     help: 'Connections from these addresses must begin with a header of the PROXY protocol, which names the client.',
-    since: '0.5.0',
   },
   accessLog: {
     label: 'shoal.ingress.access-log',
     type: types.BOOLEAN,
     fallback: 'true',
     help: 'Ingress nodes keep an access log.',
-    ...SWARM,
   },
   ingressMemoryBytes: {
     label: 'shoal.ingress.memory',
     type: http.MEMORY_SIZE,
     help: "The connections and requests of routes may use this much memory on each node; further ones wait. Default: a quarter of the node's memory.",
-    since: '0.6.0',
   },
   ingressBuffers: {
     label: 'shoal.ingress.buffers',
     type: types.oneOf('large', 'small'),
     fallback: 'large',
     help: 'Small buffers need less CPU and memory, but limit the headers of a request to 24 KiB instead of 64 KiB.',
-    since: '0.6.0',
   },
   acmeAcceptsTerms: {
     label: 'shoal.acme.accept-terms',
     type: types.BOOLEAN,
     fallback: 'false',
     help: "You accept the CA's terms of service. Until then, nothing is sent to it.",
-    ...SWARM,
   },
   acmeEmail: {
     label: 'shoal.acme.email',
     type: http.EMAIL,
     help: 'The CA can reach you at this address.',
-    ...SWARM,
   },
   acmeDirectory: {
     label: 'shoal.acme.directory',
     type: http.HTTPS_URL,
     help: "The ACME directory URL of the CA. Default: Let's Encrypt.",
-    ...SWARM,
   },
   acmeRootConfig: {
     label: 'shoal.acme.root',
     type: http.nameOfA('config'),
     help: "This config has the root certificate of the directory's server, in PEM, if that is not a public one.",
-    ...SWARM,
   },
   acmeEabSecret: {
     label: 'shoal.acme.eab',
     type: http.nameOfA('secret'),
     help: 'This secret has the key id and the key for external account binding.',
-    ...SWARM,
   },
   acmeDnsHook: {
     label: 'shoal.acme.dns-hook',
     type: http.nameOfA('service'),
     help: 'A one-off task of this service sets and removes the DNS records that certificates for wildcards need.',
-    ...SWARM,
   },
   acmeNameServers: {
     label: 'shoal.acme.nameservers',
     type: http.NAME_SERVERS,
     help: "The DNS checks before a certificate is ordered use these name servers. Default: the leader's own.",
-    ...SWARM,
   },
 } as const satisfies Record<string, Setting>;
 

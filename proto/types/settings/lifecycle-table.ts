@@ -1,34 +1,30 @@
 import type { Setting } from './setting.ts';
 import { BOOLEAN, duration, oneOf, orNever } from './value-types.ts';
 
-/* The settings by which tasks start, fail and end as the containers of Compose do. An older node ignores them. */
+/* The settings by which tasks start, fail and end as the containers of Compose do. */
 
 export const LIFECYCLE_SETTINGS = {
   lifecycle: {
     label: 'shoal.lifecycle',
     type: oneOf('swarm', 'compose'),
     help: 'With `compose`, a replica keeps its host name, and a health check does not stop a database at once. The default is the value of `shoal.names`.',
-    since: '0.6.0',
   },
   unhealthyMsMax: {
     label: 'shoal.health.replace-after',
     type: orNever(duration('0s', '168h', '5m')),
     help: 'A task is replaced when it has been unhealthy this long. The default is 5m if a service of `shoal deploy` writes to a volume, and otherwise 0s.',
-    since: '0.6.0',
   },
   qos: {
     label: 'shoal.qos',
     type: oneOf('auto', 'off'),
     fallback: 'auto',
     help: "With `off`, new tasks have Docker's OOM score of 0, except in a stack that expires.",
-    since: '0.6.0',
   },
   runsOnce: {
     label: 'shoal.run-once',
     type: BOOLEAN,
     fallback: 'false',
     help: 'A task that exits with 0 is done, whatever its restart policy. `shoal deploy` sets this for a service without `restart` that is not a server.',
-    since: '0.6.0',
     modes: ['replicated', 'global'],
   },
   oneOffOverlaps: {
@@ -36,7 +32,6 @@ export const LIFECYCLE_SETTINGS = {
     type: BOOLEAN,
     fallback: 'false',
     help: '`shoal run` sets this if its command writes to a volume beside other tasks. Neither then waits for the other.',
-    since: '0.6.0',
     modes: ['replicated-job'],
   },
 } as const satisfies Record<string, Setting>;

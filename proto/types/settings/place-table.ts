@@ -9,19 +9,16 @@ export const PLACE_SETTINGS = {
     type: BOOLEAN,
     fallback: 'false',
     help: 'All replicas run where the named volumes of the service are. `shoal deploy` sets this, unless the file has the label.',
-    since: '0.5.0',
   },
   followsHostFolders: {
     label: 'shoal.host-folder.follow',
     type: BOOLEAN,
     fallback: 'true',
     help: '`shoal deploy` pins a service with writable bind mounts to the node that has their data. With false, tasks may run on any node.',
-    since: '0.5.0',
   },
   hostFolderNode: {
     label: 'shoal.host-folder.node',
     type: plainText('the id of a node'),
     help: '`shoal deploy` sets this, and a constraint, to the node with the bind mounts of the service.',
-    since: '0.5.0',
   },
 } as const satisfies Record<string, Setting>;

@@ -35,13 +35,11 @@ export const REACH_SETTINGS = {
     type: BOOLEAN,
     fallback: 'false',
     help: "The tasks may connect to the cloud's metadata service, and so get the node's credentials. Also a label of standalone containers.",
-    since: '0.7.0',
   },
   reachedNodePorts: {
     label: 'shoal.reach.node-ports',
     type: listOf(`ports separated by commas, such as 5432,8125/udp, or ${ALL_PORTS}`, parseNodePort),
     help: 'In a preview or a trial cluster, the tasks may connect to these ports of the nodes. Other tasks reach all.',
-    since: '0.7.0',
   },
 } as const satisfies Record<string, Setting>;
 
@@ -52,13 +50,11 @@ export const SWARM_REACH_SETTINGS = {
       isIpv4(text) || parseAddress6(text) !== undefined ? text : undefined,
     ),
     help: 'Containers are kept from these addresses as from the metadata services of the common clouds.',
-    since: '0.7.0',
   },
   isTrialOpen: {
     label: 'shoal.trial.open',
     type: BOOLEAN,
     fallback: 'false',
     help: 'The tasks of this trial cluster may connect to the outside. A restore with `--trial` removes the label.',
-    since: '0.7.0',
   },
 } as const satisfies Record<string, Setting>;

@@ -8,18 +8,15 @@ export const RESTORE_TEST_SETTINGS = {
     label: 'shoal.restore-test.schedule',
     type: plainText('the five fields of crontab(5), a shortcut such as @weekly, or never'),
     help: "The backups of the service's stack are restored into a temporary stack at these times, in UTC.",
-    since: '0.6.0',
   },
   testCheck: {
     label: 'shoal.restore-test.check',
     type: plainText('a shell command'),
     help: "A restore test runs this command with the service's image, environment and secrets, and fails if it does.",
-    since: '0.6.0',
   },
   testTimeoutMs: {
     label: 'shoal.restore-test.timeout',
     type: duration('1s', '24h', '3h'),
     help: "A restore test of the service's stack fails after this time. The default is 1h.",
-    since: '0.6.0',
   },
 } as const satisfies Record<string, Setting>;

@@ -9,8 +9,6 @@ export interface Setting {
   readonly fallback?: string;
   /** One sentence for the manual and for `--help`. */
   readonly help: string;
-  /** The first release that knows the label. */
-  readonly since: string;
   /** The option of the `shoal` command that sets the label. */
   readonly option?: string;
   /** The modes of services that may have the label. Default: all. */

@@ -22,13 +22,11 @@ export const SOCKET_SETTINGS = {
     label: 'shoal.api',
     type: oneOf(...ROLES),
     help: "Each task gets the socket /var/run/docker.sock, with this role in the service's project.",
-    since: '0.4.0',
   },
   apiProjects: {
     label: 'shoal.api.projects',
     type: PROJECTS,
     help: "The socket's role applies to these projects instead. Only an administrator may set this.",
-    since: '0.4.0',
     needs: 'shoal.api',
   },
   isApiReadOnly: {
@@ -36,7 +34,6 @@ export const SOCKET_SETTINGS = {
     type: BOOLEAN,
     fallback: 'false',
     help: 'The socket has only those rights of its role that change nothing.',
-    since: '0.4.0',
     needs: 'shoal.api',
   },
 } as const satisfies Record<string, Setting>;

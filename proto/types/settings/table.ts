@@ -16,11 +16,10 @@ import { INHERITED_SETTINGS, VOLUME_SETTINGS } from './volume-table.ts';
 
 /* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
 
-const UPDATE = { since: '0.3.0', modes: ['replicated', 'global'] } as const;
+const UPDATE = { modes: ['replicated', 'global'] } as const;
 const CANARY = { ...UPDATE, needs: 'shoal.update.canary' } as const;
-const AUTOSCALE = { since: '0.3.0', modes: ['replicated'], needs: 'shoal.autoscale.max' } as const;
+const AUTOSCALE = { modes: ['replicated'], needs: 'shoal.autoscale.max' } as const;
 const SCHEDULE = {
-  since: '0.3.0',
   modes: ['replicated-job', 'global-job'],
   needs: 'shoal.schedule',
 } as const;
@@ -30,14 +29,12 @@ export const SERVICE_SETTINGS = {
     label: 'shoal.network.affinity',
     type: types.oneOf('client'),
     help: 'All connections from one client address go to the same task.',
-    since: '0.3.0',
     option: '--affinity <mode>',
   },
   prefer: {
     label: 'shoal.network.prefer',
     type: types.oneOf('local'),
     help: 'The node that balances a connection uses its own tasks, and others only while it has none.',
-    since: '0.3.0',
     option: '--prefer <tasks>',
   },
   drainMs: {
@@ -45,14 +42,12 @@ export const SERVICE_SETTINGS = {
     // Load balancers of cloud providers wait an hour at most.
     type: types.duration('0s', '1h', '30s'),
     help: 'An ending task waits this long for its open connections before it gets its stop signal.',
-    since: '0.3.0',
     option: '--drain <duration>',
   },
   proxyProtocol: {
     label: 'shoal.network.proxy-protocol',
     type: types.oneOf('v1', 'v2'),
     help: 'Connections to published ports begin with a header of the PROXY protocol, which names the client.',
-    since: '0.3.0',
     option: '--proxy-protocol <version>',
   },
   strategy: {
@@ -60,31 +55,26 @@ export const SERVICE_SETTINGS = {
     type: types.oneOf('spread', 'binpack'),
     fallback: 'spread',
     help: 'New tasks are spread over the nodes, or fill one node after the other.',
-    since: '0.3.0',
   },
   placeWith: {
     label: 'shoal.placement.with',
     type: types.relations({ isApart: false }),
     help: 'New tasks go to nodes that run these services, or that share the value of a label with such a node.',
-    since: '0.3.0',
   },
   placeApartFrom: {
     label: 'shoal.placement.apart-from',
     type: types.relations({ isApart: true }),
     help: 'Anti-affinity: new tasks avoid the nodes that run these services. The rule applies in both directions.',
-    since: '0.3.0',
   },
   rebalance: {
     label: 'shoal.placement.rebalance',
     type: types.oneOf('auto', 'off'),
     help: '`auto`: running tasks move to nodes with fewer of them, for example when nodes join. `off`: not even replicas of `shoal deploy` that all share one node move.',
-    since: '0.3.0',
   },
   placementLoad: {
     label: 'shoal.placement.load',
     type: types.oneOf('measured', 'memory', 'off'),
     help: '`memory`, the default of `shoal deploy`: nodes without room for what the service has lately used come last. `measured`: also, among equally good nodes, that with the least CPU use comes first.',
-    since: '0.3.0',
   },
   updateDeadlineMs: {
     label: 'shoal.update.deadline',
@@ -100,7 +90,6 @@ export const SERVICE_SETTINGS = {
     fallback: 'false',
     help: 'With `start-first`, the old task stops first if no node can take the new task. `shoal deploy` sets this along with its default order, for services that reserve CPU or memory.',
     ...UPDATE,
-    since: '0.6.0',
   },
   canaryTasks: {
     label: 'shoal.update.canary',
@@ -126,14 +115,12 @@ export const SERVICE_SETTINGS = {
     type: types.REQUEST_PERCENT,
     help: "The canaries together get this share of the routes' requests, whatever the number of tasks.",
     ...CANARY,
-    since: '0.4.0',
   },
   canaryHeader: {
     label: 'shoal.update.canary.header',
     type: HEADER_MATCH,
     help: 'Requests with this header go to a canary.',
     ...CANARY,
-    since: '0.4.0',
   },
   canaryServerErrorsMax: {
     label: 'shoal.update.canary.5xx',
@@ -141,14 +128,12 @@ export const SERVICE_SETTINGS = {
     fallback: '5%',
     help: "The update is rolled back if the canaries' share of 5xx responses is this much above the other tasks'.",
     ...CANARY,
-    since: '0.4.0',
   },
   canaryLatencyFactorMax: {
     label: 'shoal.update.canary.latency',
     type: types.amount('a factor', 100, 'x'),
     help: 'The update is rolled back if the canaries take this many times as long to respond as the other tasks.',
     ...CANARY,
-    since: '0.4.0',
   },
   replicasMax: {
     label: 'shoal.autoscale.max',
@@ -186,13 +171,11 @@ export const SERVICE_SETTINGS = {
     type: types.amount('requests per second of each task', 1_000_000, '/s'),
     help: "Each task should get this many requests of the service's routes.",
     ...AUTOSCALE,
-    since: '0.4.0',
   },
   idleMs: {
     label: 'shoal.autoscale.idle',
     type: types.duration('1s', '720h', '10m'),
     help: 'The service stops after this time without a request to its routes, and the next request starts it.',
-    since: '0.4.0',
     modes: ['replicated'],
   },
   stabilisationMs: {
@@ -239,14 +222,12 @@ export const SERVICE_SETTINGS = {
     label: 'shoal.depends-on',
     type: types.DEPENDENCIES,
     help: 'The first tasks of the service, its updates and each run of a job wait for these services.',
-    since: '0.3.0',
   },
   deployRun: {
     label: 'shoal.deploy.run',
     type: types.oneOf('changed', 'always'),
     fallback: 'changed',
     help: '`shoal deploy` runs the job if it has changed or its last run has failed, or in every deployment.',
-    since: '0.4.0',
     modes: ['replicated-job', 'global-job'],
   },
   deployBackup: {
@@ -254,13 +235,11 @@ export const SERVICE_SETTINGS = {
     type: types.BOOLEAN,
     fallback: 'false',
     help: "`shoal deploy` first backs up the stack's volumes if it runs this job, or changes the containers of this service.",
-    since: '0.6.0',
   },
   oneOffOf: {
     label: 'shoal.one-off-of',
     type: types.plainText('the name of a service'),
     help: 'Marks a job of `shoal run`: its task is never replaced, and the job is removed a minute after its end.',
-    since: '0.4.0',
     modes: ['replicated-job'],
   },
   ...NETWORK_SETTINGS,
@@ -277,26 +256,22 @@ export const NODE_SETTINGS = {
     label: 'shoal.builder',
     type: types.BOOLEAN,
     help: 'If any manager has `true`, `shoal deploy` builds on no other manager, and never on one with `false`. The same holds among workers, for the builds of members.',
-    since: '0.6.0',
   },
   publicAddress: {
     label: 'shoal.public-address',
     type: types.plainText('a DNS name or an IP address'),
     help: 'Where users reach the node while it is a manager. By default the host of `shoal.ssh`.',
-    since: '0.6.0',
   },
   sshAddress: {
     label: 'shoal.ssh',
     type: types.plainText('[USER@]HOST[:PORT]'),
     help: 'How `shoal upgrade apply` reaches the node.',
-    since: '0.5.0',
   },
   spareAfterMs: {
     label: 'shoal.spare-manager',
     type: types.SPARE_DELAY,
     fallback: 'false',
     help: 'This worker replaces a manager that has been lost for this time.',
-    since: '0.1.0',
   },
 } as const satisfies Record<string, Setting>;
 
@@ -310,7 +285,6 @@ export const SWARM_SETTINGS = {
     type: CONNECTIONS,
     fallback: '8',
     help: 'All nodes together open at most this many connections to the server of a repository. Further backups and restores wait.',
-    since: '0.6.0',
   },
   clusterName: {
     label: 'shoal.cluster.name',
@@ -319,27 +293,23 @@ export const SWARM_SETTINGS = {
       parse: (text: string) => (/^[\w.-]{1,63}$/.test(text) ? text : undefined),
     },
     help: 'Plans and questions show this name of the cluster, and a Compose project can require it.',
-    since: '0.6.0',
     option: '--name <name>',
   },
   founder: {
     label: 'shoal.founder',
     type: types.plainText('a host name'),
     help: 'The host on which `shoal cluster create` has founded the cluster. That command changes no other cluster.',
-    since: '0.5.0',
   },
   delayBeforeUpgrade: {
     label: 'shoal.upgrade.former-delay',
     type: types.plainText('a duration, or none'),
     help: 'Present while `shoal upgrade apply` holds failovers back: the value that `shoal.volume.on-node-loss.after` gets again.',
-    since: '0.6.0',
   },
   workerImages: {
     label: 'shoal.worker-images',
     type: types.oneOf('warn', 'refuse'),
     fallback: 'refuse',
     help: 'If only a worker has an image tag, Shoal refuses it. With `warn`, every worker can choose the image of a tag that no manager or registry gives.',
-    since: '0.4.0',
     option: '--worker-images <policy>',
   },
 } as const satisfies Record<string, Setting>;

@@ -81,7 +81,6 @@ export const TASK_SETTINGS = {
     label: 'shoal.traffic.check',
     type: TRAFFIC_CHECK,
     help: "Only tasks that pass this check get the connections to the service's name, ports and routes. It restarts no task.",
-    since: '0.5.0',
     modes: ['replicated', 'global'],
   },
   trafficCheckEveryMs: {
@@ -89,33 +88,28 @@ export const TASK_SETTINGS = {
     type: duration('100ms', '1h', '5s'),
     fallback: '2s',
     help: 'The pause between two traffic checks.',
-    since: '0.5.0',
     needs: 'shoal.traffic.check',
   },
   postStart: {
     label: 'shoal.hook.post-start',
     type: HOOKS,
     help: 'These commands run in each task after its start. If one fails, the task has failed.',
-    since: '0.5.0',
   },
   preStop: {
     label: 'shoal.hook.pre-stop',
     type: HOOKS,
     help: 'These commands run in each task before it gets its stop signal.',
-    since: '0.5.0',
   },
   joins: {
     label: 'shoal.join.service',
     type: SERVICE,
     help: "The tasks run in the namespaces of this service's first task, and are replaced with it.",
-    since: '0.5.0',
   },
   joinedNamespaces: {
     label: 'shoal.join.namespaces',
     type: NAMESPACE_LIST,
     fallback: 'network',
     help: 'The tasks share these namespaces with the other service.',
-    since: '0.5.0',
     needs: 'shoal.join.service',
   },
 } as const satisfies Record<string, Setting>;

@@ -16,8 +16,6 @@ export function parseFilesTag(image: string): { count: number; fingerprint: stri
   return fingerprint === undefined ? undefined : { count: Number(count), fingerprint };
 }
 
-/** The first release whose nodes read the manifest. Older ones delete every file that a new image lacks. */
-export const MANIFEST_RELEASE = '0.6.0';
 /** The name of the `FolderManifest`, beside `FILES` in an image. */
 export const MANIFEST = 'manifest.json';
 

@@ -7,7 +7,7 @@ export function openLossesOf({ losses = [] }: Pick<Volume, 'losses'>): WriteLoss
   return losses.filter(({ isAcknowledged }) => !isAcknowledged);
 }
 
-/** Whether a folder that was set aside may have the writes of a loss. A node of an older release does not mark it. */
+/** Whether a folder that was set aside may have the writes of a loss. Releases before 0.6.0 did not mark it. */
 export function mayHoldLoss(
   { stamp, earlierCount }: Pick<WriteLoss, 'stamp' | 'earlierCount'>,
   { generation }: Pick<AsideFolder, 'generation'>,

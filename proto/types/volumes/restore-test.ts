@@ -1,7 +1,5 @@
 import type { Stored } from '../objects.ts';
 
-export const RESTORE_TESTS = { release: '0.6.0', what: 'restore tests' };
-
 /**
  * Marks the overlay network of a temporary stack, whose tasks get only DNS from their node. Those on other internal networks
  * also reach its published ports, routes and programs.

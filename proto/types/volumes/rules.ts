@@ -107,15 +107,6 @@ export function leaseHolderOf(
   return volume?.operation?.kind === 'failover' ? undefined : volume?.data?.nodeId;
 }
 
-/** The first release that pauses tasks, and knows standby copies. */
-export const PAUSES = { release: '0.5.0', what: 'paused backups and standby copies' };
-
-/** The first release that restores volumes together, and loads dumps in a step. */
-export const RESTORES = {
-  release: '0.6.0',
-  what: 'restores of several volumes, of dumps and of replaced data',
-};
-
 /** A task in which the commands of a volume's backups and restores could run. */
 interface CommandCandidate {
   readonly revision: Pick<Revision, 'serviceName' | 'serviceLabels' | 'task'>;
@@ -155,6 +146,3 @@ export function dataFolderOf({ data, copies }: Pick<Volume, 'data' | 'copies'>):
   const folder = copies.find(({ nodeId }) => nodeId === data?.nodeId)?.folder;
   return isSameStamp(data?.stamp, folder?.stamp) ? folder : undefined;
 }
-
-/** The first release whose failovers take all volumes of a task, and record what they lose. */
-export const FAILOVERS = { release: '0.6.0', what: 'records of lost writes' };

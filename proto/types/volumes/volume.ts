@@ -48,7 +48,7 @@ export interface StandbyCopy {
   readonly pauseMs?: number;
   /** The data's node lets the packets of the volume's tasks pass only while it has a lease (agent/volumes/leases.ts). */
   readonly isFenced?: boolean;
-  /** The services that may have written to the data since the copy was begun. Absent if a manager was older than FAILOVERS. */
+  /** The services that may have written to the data since the copy was begun. Absent in copies from before 0.6.0. */
   readonly writers?: readonly ServiceId[];
 }
 
@@ -263,7 +263,7 @@ export interface OperationBase {
   readonly reason: string;
   readonly startedAtMs: number;
   readonly stepAtMs: number;
-  /** All volumes of a backup or restore, including this one. Absent if a manager is older than RESTORES. */
+  /** All volumes of a backup or restore, including this one. Absent in operations from before 0.6.0. */
   readonly group?: readonly string[];
   /** A deployment waits for this backup. */
   readonly isForDeployment?: boolean;

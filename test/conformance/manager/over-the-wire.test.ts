@@ -78,9 +78,8 @@ test('forwarded request: the leader checks the caller that the other manager nam
   const client = net.dialer.client('Control', net.addr, 'manager');
   const request = { method: 'DELETE', target: '/services/web' };
   t.like(await client.call({ ...request, caller: callerOf('ann') }), { status: 403 });
-  // A manager of release 0.3.0 names no caller.
-  t.like(await client.call(request), { status: 403 });
-  t.deepEqual(asked, ['ann deploy', 'administrator deploy']);
+  await t.throwsAsync(client.call(request), { code: 'INVALID_ARGUMENT', message: /must name its caller/ });
+  t.deepEqual(asked, ['ann deploy']);
 });
 
 /** A node whose tasks log two lines and then nothing more. */

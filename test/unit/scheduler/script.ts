@@ -1,4 +1,3 @@
-import { revision as revisionConverter } from '#proto/convert/service.ts';
 import { ENCRYPTED } from '#proto/types/encryption.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
@@ -156,7 +155,11 @@ export class Script {
       revision: (serviceId, specVersion) => this.#revisions.get(`${serviceId}/${specVersion}`),
       owners: new Map(),
       projects: { get: () => undefined, all: () => [] },
-      needOf: (revision) => revisionConverter.needOf?.(revision),
+      // As if image mounts were new in this release.
+      needOf: ({ task }) =>
+        task.container.mounts?.some(({ type }) => type === 'image')
+          ? { release: '0.7.0', what: 'image mounts' }
+          : undefined,
     };
   }
 

@@ -27,7 +27,7 @@ export interface FillRecord {
   readonly written: Map<string, readonly Version[]>;
   /** The written paths that were known to be the project's when they were last sent. */
   readonly tracked: Set<string>;
-  /** What the project no longer has, and has stayed. Apart from `written`, whose files a node of 0.5.0 would delete. */
+  /** What the project no longer has, and has stayed. The files in `written` may be deleted; these are not. */
   readonly left: Map<string, readonly Version[]>;
   /** The paths that the volume already had when a deployment added them. They never count as tracked. */
   readonly found: Set<string>;

@@ -167,7 +167,7 @@ function conflictText(folder: string, paths: Paths, remedy: string): string {
   return `both a task and the project have changed ${pathsText(folder, paths)}. The task's version stays. For the project's, ${remedy}.`;
 }
 
-/** The plans of rollbacks and of older clients do not say this. */
+/** The plans of rollbacks do not say this. */
 function leftText(folder: string, paths: Paths): string {
   return `the volume keeps ${pathsText(folder, paths)}, which this version lacks, because such files may be data. If they are not, delete them in the container.`;
 }

@@ -57,7 +57,7 @@ async function readExactly(chunks: AsyncIterable<Uint8Array>, length: number): P
   const parts: Uint8Array[] = [];
   let left = length;
   for await (const chunk of chunks) {
-    // Older nodes ignore `length` and send the rest of the blob.
+    // A faulty node may send more than `length`.
     parts.push(chunk.subarray(0, left));
     left -= chunk.length;
     if (left <= 0) return parts;

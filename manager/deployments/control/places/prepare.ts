@@ -16,7 +16,7 @@ export function withPlaces(
   { survey = NO_SURVEY, directory }: StackRequest,
 ): ServiceSpec[] {
   const others = staying.map(({ spec }) => spec);
-  const sharing = specs.map((spec) => withSharedVolumes(draft.view, spec));
+  const sharing = specs.map(withSharedVolumes);
   const placed = withTies(draft, sharing, others, survey);
   checkCommonNode(draft, placed, others);
   checkStorage(draft, specs, survey);

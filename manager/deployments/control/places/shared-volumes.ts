@@ -5,7 +5,6 @@ import { shortName } from '#proto/types/stacks.ts';
 import { hostFoldersText, tieConstraintOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { normalTaskOf } from '../../../orchestrator/normal-spec.ts';
 import { placementCheckOf } from '../../../orchestrator/placement.ts';
-import { managersKnowSharing } from '../../../orchestrator/volumes/sharing.ts';
 import { commonMountsOf, gatheringVolumesOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { StackDraft } from '../stack-draft.ts';
@@ -15,9 +14,8 @@ import type { StackDraft } from '../stack-draft.ts';
 const { label: SHARED } = PLACE_SETTINGS.sharesVolumes;
 
 /** A label of the service replaces no task, as one of the mount would. */
-export function withSharedVolumes(view: StoreView, spec: ServiceSpec): ServiceSpec {
-  const hadLabel = view.services.byName(spec.name)?.spec.labels?.[SHARED] !== undefined;
-  if (commonMountsOf(spec).length === 0 || !(hadLabel || managersKnowSharing(view))) return spec;
+export function withSharedVolumes(spec: ServiceSpec): ServiceSpec {
+  if (commonMountsOf(spec).length === 0) return spec;
   return { ...spec, labels: { [SHARED]: 'true', ...spec.labels } };
 }
 

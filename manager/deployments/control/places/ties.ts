@@ -16,7 +16,7 @@ import {
 } from '#proto/types/volumes/host-folders.ts';
 import { placementCheckOf } from '../../../orchestrator/placement.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
-import { managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
+import { spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
 import { gatheringVolumesOf, groupsOf, joinKeysOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { changesTasks } from '../../plan/wanted-spec.ts';
@@ -178,7 +178,7 @@ class Ties {
       const [home, second] = nodeIds.filter((id) => this.#suitable([spec]).includes(id));
       // Without an answer, the folder of a running service may be a network file system.
       const isUnknown = home !== undefined && !this.#isSurveyed(spec, home);
-      if (!isTied && (second !== undefined || isUnknown || !managersKnowSharing(this.#view))) continue;
+      if (!isTied && (second !== undefined || isUnknown)) continue;
       if (home === undefined) open.push(spec);
       else this.#ties.set(spec, home);
     }

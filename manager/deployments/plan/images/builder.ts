@@ -28,8 +28,6 @@ export interface BuilderFacts {
   readonly others: readonly Builder[];
   /** The ids of the nodes that have built or received images of the stack, the latest first. */
   readonly cachedOn: readonly string[];
-  /** An older leader refuses a project's image that another manager has built. */
-  readonly hasOlderManagers: boolean;
 }
 
 type Preferences = Pick<BuilderFacts, 'local' | 'cachedOn'>;
@@ -52,7 +50,6 @@ type Ranked = Pick<BuilderChoice, 'node' | 'reason'>;
 export function chooseBuilder(facts: BuilderFacts): BuilderChoice {
   const { local, others } = facts;
   const allowed = allowedOf([local, ...others]);
-  if (facts.hasOlderManagers) return duringUpgrade(local, allowed);
   const chosen = bestOf([local, ...others], 'manager', facts);
   if (chosen === undefined) return { node: local, reason: '', warnings: [], problem: problemOf(allowed) };
   return { ...chosen, warnings: platformWarnings(chosen.node, [local]) };
@@ -78,9 +75,9 @@ function bestOf(nodes: readonly Builder[], role: string, facts: Preferences): Ra
 }
 
 /** Returns the manager that gets the images of a client's builds. That needs little memory, so the label does not count. */
-export function chooseReceiver({ local, others, cachedOn, hasOlderManagers }: BuilderFacts): BuilderChoice {
+export function chooseReceiver({ local, others, cachedOn }: BuilderFacts): BuilderChoice {
   const fit = others.filter((each) => each.isReachable && each.platform === local.platform);
-  const last = latestOf([local, ...(hasOlderManagers ? [] : fit)], cachedOn);
+  const last = latestOf([local, ...fit], cachedOn);
   const reason = last ? 'it has the layers of the last build' : 'the client is connected to it';
   return { node: last ?? local, reason, warnings: [] };
 }
@@ -146,12 +143,6 @@ function workerProblemOf(allowed: readonly Builder[]): string {
   const cause =
     allowed.length === 0 ? `all workers have the label ${LABEL}=false` : `${names} cannot be reached`;
   return `no worker can build: ${cause}. Members do not build on managers: use "shoal deploy --build-on CONTEXT", or ask an administrator for a worker, or for the project's exception "managers"`;
-}
-
-function duringUpgrade(local: Builder, allowed: readonly Builder[]): BuilderChoice {
-  const reason = 'other managers can build once all run Shoal 0.6.0';
-  const warning = `the label ${LABEL} needs Shoal 0.6.0 on all managers: upgrade them, or use --build-on CONTEXT`;
-  return { node: local, reason, warnings: allowed.includes(local) ? [] : [warning] };
 }
 
 function platformWarnings({ name, platform }: Builder, others: readonly Builder[]): string[] {

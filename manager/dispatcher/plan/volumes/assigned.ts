@@ -2,11 +2,10 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
 import type { AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
-import { nodesOf, PAUSES, RESTORES } from '#proto/types/volumes/rules.ts';
+import { nodesOf } from '#proto/types/volumes/rules.ts';
 import type { OperationBase, OperationWork, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode } from '../../../orchestrator/volumes/bindings.ts';
 import { settingLabelsOf } from '../../../orchestrator/volumes/operations/operation.ts';
-import { runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 /*
@@ -32,11 +31,7 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
   if (volume === undefined) return undefined;
   // `receiversOf` reads all tasks of the volume's services.
   if (!nodesOf(volume).includes(nodeId) && !receiversOf(view, volume).includes(nodeId)) return undefined;
-  const { id, users, labels, data, standby, losses } = volume;
-  // An older node could not read such a kind or step. It takes no part in these operations.
-  const need = volume.operation?.load ? RESTORES : volume.operation?.standby && PAUSES;
-  const isKnown = need === undefined || runsRelease(view.nodes.get(nodeId), need.release);
-  const operation = isKnown ? volume.operation : undefined;
+  const { id, users, labels, data, standby, losses, operation } = volume;
   return {
     id,
     users,

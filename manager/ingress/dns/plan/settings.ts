@@ -6,7 +6,7 @@ import { DNS_SETTINGS } from '#proto/types/settings/dns-table.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { isTrial } from '#proto/types/trial.ts';
-import { requireCluster, requireDnsRelease } from '../../../control/cluster.ts';
+import { requireCluster } from '../../../control/cluster.ts';
 import { checkSecretOrConfigSpec, usersOf } from '../../../control/secrets-and-configs.ts';
 import { nextList } from '../../../orchestrator/dns/list.ts';
 import { putSecretOrConfig } from '../../../orchestrator/secret-versions.ts';
@@ -50,7 +50,6 @@ export function enabling(view: StoreView, request: DnsRequest, secretId: SecretO
   if (secret) checkSecretOrConfigSpec('secret', secret);
   const labels = { ...labelsAfter(view, request), ...(secret && { [dnsSecret.label]: name }) };
   checkSettings('swarm', labels, view.cluster?.spec.labels);
-  requireDnsRelease(view, labels);
   checkExceptions(view, labels);
   return withLabels(view, labels, [
     ...(secret ? [...secretRemoval(view), putSecretOrConfig('secret', secretId, secret)] : []),

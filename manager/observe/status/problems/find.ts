@@ -10,7 +10,6 @@ import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
 import { dnsProblems } from './dns.ts';
 import { dueJobProblemOf } from './due-jobs.ts';
-import { exportProblems } from './export.ts';
 import { exposedBackupProblems } from './exposed-backups.ts';
 import { failoverProblems } from './failovers.ts';
 import { jobProblemOf } from './jobs.ts';
@@ -71,7 +70,6 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...repositoryProblems(context),
     ...certificateProblems(context),
     ...dnsProblems(view),
-    ...exportProblems(context),
     ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),
   ];
   const planned = new Set([...view.nodes.all()].filter(isRebooting).map(obstacleKeyOf));

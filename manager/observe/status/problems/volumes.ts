@@ -13,7 +13,7 @@ import { hasLiveData, whyNotLoaded } from '../../../orchestrator/volumes/operati
 import { isStandbyOld } from '../../../orchestrator/volumes/operations/failover.ts';
 import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
-import { getsStandby, standbyObstacleOf } from '../../../orchestrator/volumes/operations/standby.ts';
+import { getsStandby } from '../../../orchestrator/volumes/operations/standby.ts';
 import { whyStopWaits } from '../../../orchestrator/volumes/operations/stop.ts';
 import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
@@ -160,8 +160,7 @@ function standbyFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault 
   const waits = isStandbyOld(view, volume, nowMs)
     ? `it waits for ${operation ? `a ${operation.kind}` : 'the volumes that share its tasks'}`
     : undefined;
-  const cause =
-    standbyObstacleOf(view, volume) ?? (last && last.failures >= STANDBY_FAILURES_MIN ? last.error : waits);
+  const cause = last && last.failures >= STANDBY_FAILURES_MIN ? last.error : waits;
   if (cause === undefined) return undefined;
   const isDown = standby && view.nodes.get(standby.nodeId)?.status.state === 'down';
   return {

@@ -2,9 +2,8 @@ import { type Absence, absenceOf } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
-import { dataFolderOf, FAILOVERS } from '#proto/types/volumes/rules.ts';
+import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { managersRun, runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { rejoinedCopyOf } from '../data.ts';
@@ -52,9 +51,7 @@ export function withHeldRestore(view: StoreView, volume: Volume): VolumeRow | un
   const { data } = volume;
   if (!data?.nodeId || data.isHeldBack || settingsOfVolume(view, volume).onNodeLoss !== 'restore')
     return undefined;
-  const isKnown =
-    managersRun(view, FAILOVERS.release) && runsRelease(view.nodes.get(data.nodeId), FAILOVERS.release);
-  return isKnown && hasLiveData(view, volume) && isQuorumDeparting(view)
+  return hasLiveData(view, volume) && isQuorumDeparting(view)
     ? { ...volume, data: { ...data, isHeldBack: true } }
     : undefined;
 }

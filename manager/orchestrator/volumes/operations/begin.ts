@@ -4,13 +4,12 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { whyReadOnly } from '#proto/types/trial.ts';
 import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
-import { majorOperationOf, RESTORES } from '#proto/types/volumes/rules.ts';
+import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
-import { managersRun } from '../../../store/releases.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { groupOf } from './group.ts';
-import { dataLossOf, lossOf, whyNoPause, whyUnreadable } from './nodes.ts';
+import { dataLossOf, lossOf, whyUnreadable } from './nodes.ts';
 import {
   begun,
   isOperating,
@@ -84,13 +83,11 @@ export function whyNoRepository(view: StoreView, { labels }: VolumeRow): string 
 
 /** Returns why a volume cannot be backed up now, apart from another operation; undefined if it can. */
 export function whyNoBackup(view: StoreView, volume: Placed): string | undefined {
-  const pauses = backupModeOf(settingLabelsOf(view, volume)) === 'pause';
   return (
     whyReadOnly(wholeOf(view).cluster) ??
     whyUnreadable(view, volume) ??
     whyNotLoaded(view, volume) ??
-    whyNoRepository(view, volume) ??
-    (pauses ? whyNoPause(view, volume.data.nodeId) : undefined)
+    whyNoRepository(view, volume)
   );
 }
 
@@ -105,9 +102,9 @@ export function backupGroupOf(view: StoreView, volume: Placed): Placed[] {
   return [volume, ...(modeOf(volume) === 'live' ? [] : groupOf(view, volume).filter(hasData).filter(joins))];
 }
 
-/** Returns the field that names the volumes of an operation, if all managers know it. */
-export function asGroup(view: StoreView, volumes: readonly VolumeRow[]): Pick<VolumeOperation, 'group'> {
-  return managersRun(wholeOf(view), RESTORES.release) ? { group: volumes.map(({ id }) => id).sort() } : {};
+/** Returns the field that names the volumes of an operation. */
+export function asGroup(volumes: readonly VolumeRow[]): Pick<VolumeOperation, 'group'> {
+  return { group: volumes.map(({ id }) => id).sort() };
 }
 
 /** Returns why the files of a restored volume are not its data yet; undefined if they are. */
@@ -162,7 +159,7 @@ export function startBackup(
     const { nodeId, stamp } = volume.data;
     const mode = backupModeOf(settingLabelsOf(view, volume));
     const step = mode === 'live' ? 'upload' : 'prepare';
-    const backup = { id, kind: 'backup', step, nodeId, stamp, ...asGroup(view, volumes), ...origin } as const;
+    const backup = { id, kind: 'backup', step, nodeId, stamp, ...asGroup(volumes), ...origin } as const;
     const pausesWith = volumes.map((each) => each.id);
     return put(begun(volume, mode === 'pause' ? { ...backup, pausesWith } : backup, nowMs));
   });
@@ -184,7 +181,7 @@ export function startReplacement(
             kind,
             step: 'download',
             restoreFrom: { volume: volume.id },
-            ...asGroup(view, volumes),
+            ...asGroup(volumes),
           } as const);
     return put(begun(volume, { ...common, ...first, stamp: nextGeneration(volume.data.stamp) }, nowMs));
   });

@@ -1,7 +1,6 @@
 import { assert } from '#proto/base/assert.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { EARLIER_REWINDS_MAX, formerAsOfMs, rewindsOf } from '#proto/types/volumes/replacements.ts';
-import { RESTORES } from '#proto/types/volumes/rules.ts';
 import { nextStepOf } from '#proto/types/volumes/steps.ts';
 import type {
   OperationBase,
@@ -10,7 +9,6 @@ import type {
   VolumeData,
   VolumeOperation,
 } from '#proto/types/volumes/volume.ts';
-import { managersRun, runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { groupOf } from './group.ts';
 import { lossesAfter } from './losses.ts';
@@ -71,10 +69,9 @@ function historyOf(
   nowMs: number,
 ): Pick<VolumeData, 'replacement' | 'pendingLoad'> {
   const { kind } = volume.operation;
-  const { replacement, pendingLoad } =
-    replacesData(kind) && managersRun(view, RESTORES.release)
-      ? { replacement: replacementOf(view, volume, kind, nowMs), pendingLoad: pendingLoadOf(view, volume) }
-      : (kind === 'move' && volume.data) || {};
+  const { replacement, pendingLoad } = replacesData(kind)
+    ? { replacement: replacementOf(view, volume, kind, nowMs), pendingLoad: pendingLoadOf(view, volume) }
+    : (kind === 'move' && volume.data) || {};
   return { ...(replacement && { replacement }), ...(pendingLoad && { pendingLoad }) };
 }
 
@@ -126,11 +123,10 @@ function repeatsLoad({ data, operation }: VolumeRow): boolean {
   return data?.pendingLoad !== undefined && sameValue(data.pendingLoad.from, operation?.restoreFrom);
 }
 
-/** An older node runs the restore command by itself, and so does a new one in a restore that an older leader began. */
+/** In a stored restore without `group`, which a release before 0.6.0 began, the node runs the restore command by itself. */
 function pendingLoadOf(view: StoreView, volume: Operating): PendingLoad | undefined {
-  const { restoreFrom, group, nodeId, status } = volume.operation;
-  if (!restoreFrom || !group || !status?.backup || !runsRelease(view.nodes.get(nodeId), RESTORES.release))
-    return undefined;
+  const { restoreFrom, group, status } = volume.operation;
+  if (!restoreFrom || !group || !status?.backup) return undefined;
   const hasCommand = groupOf(view, volume).some((each) => settingsOfVolume(view, each).restoreCommand);
   // The labels of an unused volume come with its first service.
   if (!hasCommand && volume.users.length > 0) return undefined;

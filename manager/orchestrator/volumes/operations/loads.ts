@@ -134,7 +134,7 @@ function downloadAgain(
   { id, reason, startedAtMs }: Pick<OperationBase, 'id' | 'reason' | 'startedAtMs'>,
   interruptions: number,
 ): VolumeRow[] {
-  const common = { id, reason, startedAtMs, stepAtMs: nowMs, ...asGroup(view, unit) };
+  const common = { id, reason, startedAtMs, stepAtMs: nowMs, ...asGroup(unit) };
   return unit.map((volume) => {
     const { nodeId, stamp, pendingLoad } = volume.data;
     const work = { kind: 'restore', step: 'download', restoreFrom: pendingLoad.from } as const;

@@ -7,9 +7,8 @@ import {
   openLossesOf,
   unacknowledgedText,
 } from '#proto/types/volumes/losses.ts';
-import { FAILOVERS, isSameStamp } from '#proto/types/volumes/rules.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume, WriteLoss } from '#proto/types/volumes/volume.ts';
-import { managersRun } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { groupOf } from './group.ts';
@@ -27,7 +26,7 @@ export function lossesAfter(view: StoreView, volume: Operating, nowMs: number): 
   const { restoreFrom } = volume.operation;
   if (restoreFrom?.lossId !== undefined && restoreFrom.volume === volume.id)
     return acknowledged(volume, ({ id, earlierCount }) => id === restoreFrom.lossId && !earlierCount);
-  const loss = managersRun(view, FAILOVERS.release) && newLossOf(view, volume, nowMs);
+  const loss = newLossOf(view, volume, nowMs);
   return loss ? { losses: bounded([...(volume.losses ?? []), loss]) } : {};
 }
 

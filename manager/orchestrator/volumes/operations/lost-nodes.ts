@@ -134,7 +134,7 @@ function replace(
   }
   const restored = lost.filter((volume) => nodeLossPolicyOf(view, volume).action === 'restore');
   const kind = restored.length > 0 ? 'restore' : 'reset';
-  const choice = targetOf(view, group, kind, context);
+  const choice = targetOf(view, group, context);
   if ('reason' in choice) return { kind: 'blocked', ...choice };
   if (kind === 'restore' && context.transfers.isReceiving(choice.nodeId))
     return { kind: 'wait', reason: 'other volumes are copied first' };
@@ -145,11 +145,10 @@ function replace(
 function targetOf(
   view: StoreView,
   group: readonly Volume[],
-  kind: 'restore' | 'reset',
   { usage, transfers }: DecisionContext,
 ): NodeChoice {
   const nodeId = group.find((volume) => hasLiveData(view, volume))?.data?.nodeId;
   if (nodeId !== undefined) return { nodeId };
   const avoided = [...transfers.busyTargets, ...failedNodesOf(group, 'restore')];
-  return chooseTarget(view, usage, group, { avoided, allowsOldRelease: kind === 'reset' });
+  return chooseTarget(view, usage, group, { avoided });
 }

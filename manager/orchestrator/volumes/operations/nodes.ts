@@ -1,14 +1,9 @@
 import { ConditionKind, conditionMessage } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { isAwayForReboot } from '#proto/types/reboot.ts';
-import { releaseOf } from '#proto/types/version.ts';
-import { PAUSES } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { runsRelease } from '../../../store/releases.ts';
-import { SCHEMA } from '../../../store/schema.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
-import { knowsVolumes } from '../data.ts';
 import { waysOutOf } from '../recovery.ts';
 
 /* Says why a node cannot take part in an operation on a volume. */
@@ -33,14 +28,6 @@ export function hasFailedDisk({ nodes }: StoreView, id: NodeId | undefined): boo
   return conditionMessage(id && nodes.get(id), ConditionKind.DiskReadOnly) !== undefined;
 }
 
-/** Returns the remedy for a node whose release ignores volumes; undefined for other nodes. */
-export function upgradeNeededBy(view: StoreView, id: NodeId): string | undefined {
-  const node = view.nodes.get(id);
-  if (node === undefined || knowsVolumes(node)) return undefined;
-  const [name, release] = [nodeNameOf(view.nodes, id), releaseOf(node.description?.engine.version ?? '')];
-  return `node ${name} runs Shoal ${release}: upgrade ${name} to ${SCHEMA.volume.since.release} or later`;
-}
-
 /** Returns why the data of a volume cannot be read for a move or a backup; undefined if it can. */
 export function whyUnreadable(view: StoreView, volume: Volume): string | undefined {
   const { id, data } = volume;
@@ -48,7 +35,7 @@ export function whyUnreadable(view: StoreView, volume: Volume): string | undefin
   const loss = lossOf(view, data.nodeId);
   if (loss !== undefined) return `${loss}: bring it back, or ${waysOutOf(view, volume)}`;
   const unconfirmed = `node ${nodeNameOf(view.nodes, data.nodeId)} has not confirmed the directory of volume ${id} yet: try again in a few seconds`;
-  return upgradeNeededBy(view, data.nodeId) ?? (data.state === 'found' ? unconfirmed : undefined);
+  return data.state === 'found' ? unconfirmed : undefined;
 }
 
 /** Returns why a node cannot receive the data of a volume, whatever its tasks need; undefined if it can. */
@@ -59,14 +46,6 @@ export function whyNoTarget(view: StoreView, id: NodeId): string | undefined {
   if (isAwayForReboot(view.nodes.get(id)))
     return `node ${name} is being rebooted: choose another node, or wait`;
   const availability = view.nodes.get(id)?.spec.availability;
-  if (availability === 'active') return upgradeNeededBy(view, id);
+  if (availability === 'active') return undefined;
   return `node ${name} is ${availability === 'drain' ? 'drained' : 'paused'}: choose another node, or run "docker node update --availability active ${name}"`;
-}
-
-/** Returns the remedy if the managers or the data's node cannot pause tasks for a copy; undefined if all can. */
-export function whyNoPause(view: StoreView, id: NodeId): string | undefined {
-  const old = [view.nodes.get(id) ?? [], ...view.nodes.managers.all()]
-    .flat()
-    .find((node) => !runsRelease(node, PAUSES.release));
-  return old && `${PAUSES.what} need Shoal ${PAUSES.release}: upgrade ${nodeNameOf(view.nodes, old.id)}`;
 }

@@ -1,7 +1,5 @@
 import { HOUR_MS, MINUTE_MS } from '#proto/base/duration.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
-import { FAILOVERS } from '#proto/types/volumes/rules.ts';
-import { managersRun } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { type Operating, outcomeOf, settingLabelsOf, settingsOfVolume, type VolumeRow } from './operation.ts';
 
@@ -12,7 +10,7 @@ const BACKOFF = { firstMs: 5 * MINUTE_MS, factor: 4, msMax: 6 * HOUR_MS };
 /** Returns a volume's next row with the pause that its node has reported for `peers`, whose step ends. */
 export function withPause(view: StoreView, row: VolumeRow, peers: readonly Operating[]): VolumeRow {
   const own = peers.find(({ id }) => id === row.id)?.operation;
-  if (own?.step !== 'pause' || !managersRun(view, FAILOVERS.release)) return row;
+  if (own?.step !== 'pause') return row;
   const [operationId, pauseMs] = [own.id, own.status?.pauseMs];
   const { lastPause, ...without } = row;
   if (peers.some(hasOverrun)) {

@@ -11,7 +11,7 @@ import { boundTasksOf, isOnNode, tasksByVolume } from '../bindings.ts';
 import { whyBusy } from './begin.ts';
 import { nextTasksOf } from './group.ts';
 import { whyKeptForLoss } from './losses.ts';
-import { lossOf, upgradeNeededBy } from './nodes.ts';
+import { lossOf } from './nodes.ts';
 import {
   begun,
   type NewOperation,
@@ -63,7 +63,7 @@ export function beginRemove(
     ...(sparesData ? OF_COPIES : { step: volume.users.length === 0 ? 'delete' : 'stop' }),
   };
   const row = begun(volume, operation, nowMs);
-  const obstacle = nodeId && (lossOf(view, nodeId) ?? upgradeNeededBy(view, nodeId));
+  const obstacle = nodeId && lossOf(view, nodeId);
   if (nodeId !== undefined && obstacle === undefined) return started([put(row)]);
   if (obstacle !== undefined && !request.force)
     check(`${obstacle}. With --force, the managers forget the directory, and it stays on that node`);

@@ -24,7 +24,7 @@ import {
 } from './begin.ts';
 import { whyNoFailover } from './failover.ts';
 import { groupOf } from './group.ts';
-import { hasFailedDisk, upgradeNeededBy, whyUnreadable } from './nodes.ts';
+import { hasFailedDisk, whyUnreadable } from './nodes.ts';
 import {
   failed,
   failedNodesOf,
@@ -231,7 +231,7 @@ export function nodeForNewData(
     );
   const usual = groupNode ?? liveNodeOf(view, volume);
   const nodeId = requested ?? usual ?? chosenNode(view, usage, group, [], check);
-  check(nodeId === usual ? upgradeNeededBy(view, nodeId) : whyUnsuitable(view, usage, group, nodeId));
+  if (nodeId !== usual) check(whyUnsuitable(view, usage, group, nodeId));
   return nodeId;
 }
 

@@ -4,11 +4,8 @@ import { INHERITED_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/volum
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { folderOfLoss } from '#proto/types/volumes/losses.ts';
-import { RESTORES } from '#proto/types/volumes/rules.ts';
 import type { BackupChoice, Volume, WriteLoss } from '#proto/types/volumes/volume.ts';
-import { managersRun, runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { uidPrefixOf } from '../unused.ts';
 import { asGroup, whyNoRepository } from './begin.ts';
@@ -41,7 +38,7 @@ export const RESTORED_VOLUMES_MAX = 64;
 /** Replaces the data of volumes by backups, or creates volumes from them. Either all get their new files, or none. */
 export function beginRestore(view: StoreView, request: RestoreRequest, context: OperationContext): Started {
   const { items } = request;
-  checkItems(view, items);
+  checkItems(items);
   const targets = items.map((item) => ({ item, volume: checkedTargetOf(view, item) }));
   const volumes = targets.map(({ volume }) => volume);
   const id = nextOperationId(view, volumes);
@@ -50,7 +47,7 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
     kind: 'restore',
     step: 'download',
     reason: REQUESTED,
-    ...asGroup(view, volumes),
+    ...asGroup(volumes),
   } as const;
   const first = { uid: `${uidPrefixOf(view)}restored-${id}`, generation: 1 };
   const along = volumes.map((volume) => volume.id);
@@ -78,16 +75,12 @@ export function companyOf(view: StoreView, name: string): string {
   return volume?.users.length ? (groupOf(view, volume)[0]?.id ?? name) : '';
 }
 
-function checkItems(view: StoreView, items: readonly RestoreItem[]): void {
+function checkItems(items: readonly RestoreItem[]): void {
   if (items.length === 0 || items.length > RESTORED_VOLUMES_MAX)
     throw invalid(`expected 1 to ${RESTORED_VOLUMES_MAX} volumes to restore, found ${items.length}`);
   const names = items.map(({ volume, as }) => as ?? volume);
   const twice = names.find((name, at) => names.indexOf(name) < at);
   if (twice !== undefined) throw invalid(`volume ${twice} is named twice: name it once`);
-  if (items.length > 1 && !managersRun(wholeOf(view), RESTORES.release))
-    throw refused(
-      `${RESTORES.what} need Shoal ${RESTORES.release} on all managers: upgrade them, or scale the services to 0 and restore each volume with --alone`,
-    );
 }
 
 function checkedTargetOf(view: StoreView, { volume: name, as, asidePath, lossId }: RestoreItem): Volume {
@@ -147,8 +140,6 @@ function nodeOfAside(view: StoreView, volume: Volume, { asidePath: path, lossId 
     throw refused(
       `the replaced data of volume ${id} is on node ${name}, which takes no tasks: make it ready and active first`,
     );
-  if (!runsRelease(view.nodes.get(nodeId), RESTORES.release))
-    throw refused(`upgrade node ${name} to Shoal ${RESTORES.release} first`);
   return nodeId;
 }
 

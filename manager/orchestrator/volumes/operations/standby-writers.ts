@@ -2,20 +2,13 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
-import { FAILOVERS } from '#proto/types/volumes/rules.ts';
 import type { StandbyCopy } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
-import { managersRun } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { isOnNode, mountOf, tasksByVolume } from '../bindings.ts';
 import type { VolumeRow } from './operation.ts';
 
 /* Records whose writes a standby copy may lack. The tasks cannot tell that later, because scaling down deletes them. */
-
-/** Returns the field `writers` of a copy that begins now. */
-export function firstWritersOf(view: StoreView, volume: VolumeRow): Pick<StandbyCopy, 'writers'> {
-  return managersRun(view, FAILOVERS.release) ? { writers: presentWritersOf(view, volume) } : {};
-}
 
 /** Returns the row with the present writers added to its copies; undefined if it stays as it is. */
 export function withNewWriters(view: StoreView, volume: VolumeRow): VolumeRow | undefined {
@@ -59,12 +52,13 @@ function uncopiedWritersOf(view: StoreView, { users, standby }: VolumeRow): Serv
   return users.flatMap(({ serviceId, isBound }) => {
     const service = view.services.get(serviceId);
     if (!isBound || service === undefined || (isJob(service.spec.mode) && !service.stopped)) return [];
-    // A copy without the list may lack anything, but a new copy helps only if it gets a list.
-    return (standby?.writers?.includes(serviceId) ?? managersRun(view, FAILOVERS.release)) ? serviceId : [];
+    // A copy without the list may lack anything.
+    return (standby?.writers?.includes(serviceId) ?? true) ? serviceId : [];
   });
 }
 
-function presentWritersOf(view: StoreView, volume: VolumeRow): ServiceId[] {
+/** Returns the services whose tasks may write to the data now. */
+export function presentWritersOf(view: StoreView, volume: VolumeRow): ServiceId[] {
   const writes = (task: LazyTask): boolean =>
     isOnNode(task) && task.nodeId === volume.data?.nodeId && !mountOf(view, task, volume.id)?.readOnly;
   return volume.users

@@ -1,10 +1,9 @@
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import type { ChangedService } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { dataFolderOf, PAUSES, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
+import { dataFolderOf, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { NodeChoice } from '#scheduler/choose-node.ts';
-import { runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { Controller, Plan } from '../../controller.ts';
 import { hasFinished } from '../../due-jobs/due.ts';
@@ -17,7 +16,7 @@ import { tasksOfEarlierCopies, usageWithArrivals } from './arrivals.ts';
 import { hasData, hasLiveData, type Placed } from './begin.ts';
 import { whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
-import { whyNoPause, whyUnreadable } from './nodes.ts';
+import { whyUnreadable } from './nodes.ts';
 import {
   begun,
   failed,
@@ -35,7 +34,7 @@ import {
   type VolumeRow,
 } from './operation.ts';
 import { backoffOf } from './pauses.ts';
-import { firstWritersOf, lacksLastWrites, withNewWriters } from './standby-writers.ts';
+import { lacksLastWrites, presentWritersOf, withNewWriters } from './standby-writers.ts';
 import { chooseTarget, standbyNodeOf } from './target.ts';
 
 const FIRST_RETRY_MS = 5_000;
@@ -138,19 +137,13 @@ function planRound(view: StoreView, volume: Volume, context: OperationContext): 
   const dueMs = dueAtMs(view, volume);
   if (dueMs > nowMs) return waitUntil(dueMs);
   const [group, source] = [groupOf(view, volume), volume.data.nodeId];
-  // The outcome of a refusal would be unreadable for an older manager, too. `standbyObstacleOf` tells.
-  if (whyNoPause(view, source) !== undefined || group.some(isOperating)) return EMPTY_PLAN;
+  if (group.some(isOperating)) return EMPTY_PLAN;
   const members = group.filter(
     (each): each is Placed => getsStandby(view, each) && each.data.nodeId === source,
   );
   const choice = standbyTargetOf(view, group, source, context);
   const rows = startRound(view, members, 'nodeId' in choice ? choice.nodeId : source, nowMs);
   return indivisible(rows.map((row) => put('reason' in choice ? failed(row, choice.reason, nowMs) : row)));
-}
-
-/** Returns why a volume that should have a standby copy gets no round, apart from the error of the last one. */
-export function standbyObstacleOf(view: StoreView, volume: Placed): string | undefined {
-  return whyNoPause(view, volume.data.nodeId);
 }
 
 function dueAtMs(view: StoreView, volume: Placed): number {
@@ -206,7 +199,7 @@ function startRound(view: StoreView, volumes: readonly Placed[], target: NodeId,
       id,
       nodeId: target,
       atMs: nowMs,
-      ...firstWritersOf(view, volume),
+      writers: presentWritersOf(view, volume),
       ...(wantsFence(view, volume) && { isFenced: true }),
     };
     const bytesPerSecondMax = settingsOfVolume(view, volume).moveBytesPerSecondMax;
@@ -241,10 +234,9 @@ export function standbyTargetOf(
     ...vital.sort((a, b) => Number(b === current) - Number(a === current)),
     ...((last?.failures ?? 0) >= FAILURES_MAX ? failedNodesOf(group, 'standby') : []),
   ];
-  const old = [...view.nodes.all()].filter((node) => !runsRelease(node, PAUSES.release)).map(({ id }) => id);
   const expected = usageWithArrivals(view, usage, tasksOfEarlierCopies(view, group, source));
   const choice = chooseTarget(view, expected, group, {
-    excluded: [source, ...old],
+    excluded: [source],
     avoided,
     preferred: current ?? last?.nodeId,
   });

@@ -7,7 +7,7 @@ import { nodeNameOf } from '../../slots.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { ownFoldersOf } from '../users.ts';
 import { nextTasksOf } from './group.ts';
-import { upgradeNeededBy, whyNoTarget } from './nodes.ts';
+import { whyNoTarget } from './nodes.ts';
 
 /* Chooses and checks the node to which a group of volumes goes. */
 
@@ -18,8 +18,6 @@ interface TargetOpts {
   readonly avoided?: readonly NodeId[];
   /** Chosen if it fits and is not avoided, unless it lacks memory that another node has. */
   readonly preferred?: NodeId | undefined;
-  /** A node whose release ignores volumes may be chosen if no other node fits. */
-  readonly allowsOldRelease?: boolean;
 }
 
 /** Returns the best node for the volumes and their tasks, or the reason why there is none. */
@@ -27,26 +25,24 @@ export function chooseTarget(
   view: StoreView,
   usage: CountedNodes,
   group: readonly Volume[],
-  { excluded = [], avoided = [], preferred, allowsOldRelease = false }: TargetOpts,
+  { excluded = [], avoided = [], preferred }: TargetOpts,
 ): NodeChoice {
   const tasks = nextTasksOf(view, group);
   const taken = group.flatMap((volume) => ownFoldersOf(view, volume)).map(({ nodeId }) => nodeId);
   const barred = new Set([...excluded, ...taken]);
   const chooseAmong = (isCandidate: (id: NodeId) => boolean): NodeChoice =>
     chooseNode(view, usage, tasks, (id) => !barred.has(id) && isCandidate(id));
-  const isCurrent = (id: NodeId): boolean => upgradeNeededBy(view, id) === undefined;
   const first = preferred && !avoided.includes(preferred) ? chooseAmong((id) => id === preferred) : undefined;
   if (first && 'nodeId' in first) {
-    const other = first.lacksRoom && chooseAmong((id) => isCurrent(id) && !avoided.includes(id));
+    const other = first.lacksRoom && chooseAmong((id) => !avoided.includes(id));
     return other && 'nodeId' in other && !other.lacksRoom ? other : first;
   }
-  for (let from = 0; from <= avoided.length; from++) {
-    const choice = chooseAmong((id) => isCurrent(id) && !avoided.includes(id, from));
+  for (let from = 0; from < avoided.length; from++) {
+    const choice = chooseAmong((id) => !avoided.includes(id, from));
     if ('nodeId' in choice) return choice;
   }
   const any = chooseAmong(() => true);
-  if ('reason' in any) return view.nodes.size > barred.size ? any : { reason: NO_OTHER_NODE };
-  return allowsOldRelease ? any : { reason: `no other node fits, and ${upgradeNeededBy(view, any.nodeId)}` };
+  return 'reason' in any && view.nodes.size <= barred.size ? { reason: NO_OTHER_NODE } : any;
 }
 
 /** Returns the node that has most of the group's files already, so that a move sends little. */

@@ -16,7 +16,7 @@ import { isStandbyOld, whyUnfenceable } from '../operations/failover.ts';
 import { nextTasksOf } from '../operations/group.ts';
 import { nodeLossPolicyOf } from '../operations/lost-nodes.ts';
 import type { OperationContext } from '../operations/operation.ts';
-import { standbyObstacleOf, standbyTargetOf } from '../operations/standby.ts';
+import { standbyTargetOf } from '../operations/standby.ts';
 import { chooseTarget, whyUnsuitable } from '../operations/target.ts';
 import { restorableBackupOf } from '../recovery.ts';
 import type { ImaginedLoss } from './imagined-loss.ts';
@@ -99,9 +99,8 @@ function whyNoGoodCopy(context: FlawContext, group: Group, volume: Placed): stri
   const [{ view, nowMs }, { id, standby, data }] = [context, volume];
   if (standby === undefined) {
     const choice = standbyTargetOf(view, group, data.nodeId, context);
-    const obstacle = 'reason' in choice ? choice.reason : standbyObstacleOf(view, volume);
-    return obstacle
-      ? `volume ${id} gets no standby copy: ${obstacle}`
+    return 'reason' in choice
+      ? `volume ${id} gets no standby copy: ${choice.reason}`
       : `volume ${id} has no standby copy yet`;
   }
   if (!standby.isFenced)

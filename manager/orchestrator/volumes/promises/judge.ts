@@ -10,7 +10,7 @@ import { hasData, hasLiveData, type Placed } from '../operations/begin.ts';
 import { whyUnfenceable } from '../operations/failover.ts';
 import { groupOf } from '../operations/group.ts';
 import { type OperationContext, settingsOfVolume } from '../operations/operation.ts';
-import { standbyObstacleOf, standbyTargetOf } from '../operations/standby.ts';
+import { standbyTargetOf } from '../operations/standby.ts';
 import {
   type Flaw,
   type FlawContext,
@@ -135,7 +135,7 @@ function mayLackRoom({ view, usage, nowMs }: FlawContext, node: Node, groups: re
 function withNextCopies({ view, usage, nowMs }: FlawContext, group: Group): Group {
   const [first, ...others] = group;
   const choice = standbyTargetOf(view, group, first.data.nodeId, { usage, nowMs: EVENTUALLY_MS });
-  const copy = 'nodeId' in choice && !standbyObstacleOf(view, first) && { id: 0, ...choice, atMs: nowMs };
+  const copy = 'nodeId' in choice && { id: 0, ...choice, atMs: nowMs };
   const renewed = (volume: Placed): Placed => {
     const { onNodeLoss, backupSchedule = 'never' } = settingsOfVolume(view, volume);
     const getsBackup = backupSchedule !== 'never' || volume.operation?.kind === 'backup';

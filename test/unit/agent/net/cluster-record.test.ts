@@ -46,7 +46,7 @@ test('cluster record: changes are read with the whole state, also after the next
   });
 });
 
-test('cluster record: an incomplete last change is ignored, and compact() writes one complete file', async (t) => {
+test('cluster record: an incomplete last change is ignored', async (t) => {
   await inFolder(async (folder) => {
     const cluster = clusterWithTasks();
     const record = new ClusterRecord(folder);
@@ -56,9 +56,6 @@ test('cluster record: an incomplete last change is ignored, and compact() writes
     await record.save(state, ADDRESS);
     const [changes = ''] = readdirSync(folder).filter((name) => name.endsWith('.jsonl'));
     appendFileSync(join(folder, changes), '{"version":9,"put":');
-    t.deepEqual(new ClusterRecord(folder).read()?.state, state);
-    await record.compact();
-    t.deepEqual(readdirSync(folder), ['cluster.json']);
     t.deepEqual(new ClusterRecord(folder).read()?.state, state);
   });
 });

@@ -1,7 +1,6 @@
 import test from 'ava';
 import { announceAbsence } from '#agent/volumes/departure.ts';
 import { nullConditions } from '#proto/base/conditions.ts';
-import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
 import type { AssignedVolume, Departure } from '#proto/types/volumes/assigned.ts';
@@ -44,5 +43,4 @@ test('departure: neither silent managers nor an endless move keep the node', asy
   t.is(await secondsUntilGone(silent), 15);
   t.is(await secondsUntilGone(silent, { policy: 'wait' }), 0);
   t.is(await secondsUntilGone(() => ({ ...NOTED, isMoving: true })), 300);
-  t.is(await secondsUntilGone(() => Promise.reject(new ShoalError('NOT_IMPLEMENTED', 'older'))), 0);
 });

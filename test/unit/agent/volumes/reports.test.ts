@@ -28,18 +28,17 @@ test('reports: the first one lists every volume, and each change follows at once
   );
 });
 
-for (const code of ['UNAVAILABLE', 'NOT_IMPLEMENTED'] as const)
-  test(`reports: after ${code} they are repeated slowly until a manager accepts one`, async (t) => {
-    await using lab = new NodeLab();
-    lab.sendError = new ShoalError(code, 'no');
-    lab.disk.use('db');
-    await lab.assign(undefined);
-    await lab.clock.advance(60_000);
-    t.true(lab.sends < 20);
-    lab.sendError = undefined;
-    await lab.clock.advance(10_000);
-    t.is(lab.reports.length, 1);
-  });
+test('reports: after a failure they are repeated slowly until a manager accepts one', async (t) => {
+  await using lab = new NodeLab();
+  lab.sendError = new ShoalError('UNAVAILABLE', 'no');
+  lab.disk.use('db');
+  await lab.assign(undefined);
+  await lab.clock.advance(60_000);
+  t.true(lab.sends < 20);
+  lab.sendError = undefined;
+  await lab.clock.advance(10_000);
+  t.is(lab.reports.length, 1);
+});
 
 test('reports: complete assignments, as after a restore of the managers, get the same report again', async (t) => {
   await using lab = await new NodeLab().withData();

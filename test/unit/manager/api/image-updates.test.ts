@@ -1,10 +1,7 @@
 import test from 'ava';
 import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
-import { withoutStoredFields } from '#manager/store/unstored.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import type { Node } from '#proto/types/objects.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { ApiLab, DIGEST, SELF } from './lab.ts';
 
@@ -132,20 +129,6 @@ test('worker images: nodes refuse them unless the label says warn', async (t) =>
   t.true(isRefused());
   await set('warn');
   t.false(isRefused());
-});
-
-test('swarm update: numbers beyond their limits need upgraded managers', async (t) => {
-  await using lab = await ApiLab.open();
-  const self = lab.view.nodes.get(SELF) as Node;
-  const description = { ...self.description, hostname: 'old', engine: { version: engineVersionOf('0.3.0') } };
-  const manager = { raftId: 1, addr: '10.0.0.1:2377', raftAddr: '10.0.0.1:2378', reachability: 'reachable' };
-  await lab.write({ kind: 'putNode', node: { ...withoutStoredFields(self), description, manager } as Node });
-  const setPeriod = (HeartbeatPeriod: number) =>
-    lab.call('POST', `/swarm/update?version=${lab.view.cluster?.version}`, {
-      Dispatcher: { HeartbeatPeriod },
-    });
-  t.regex(JSON.stringify((await setPeriod(10)).body), /HeartbeatPeriod.*upgrade old first/);
-  t.is((await setPeriod(1e9)).status, 200);
 });
 
 test('registry credentials: an update to an image of another registry drops them', async (t) => {

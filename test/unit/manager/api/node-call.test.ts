@@ -11,7 +11,7 @@ import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { CallInfo } from '#proto/rpc/types.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { ENGINE_VERSION, engineVersionOf } from '#proto/types/version.ts';
+import { ENGINE_VERSION } from '#proto/types/version.ts';
 import { testCa } from '#test/support/certificates.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
@@ -57,12 +57,9 @@ test('the caller travels with the request, and the node checks its role', async 
   t.regex(await node.call('POST /containers/a/kill'), /^404 /, 'changes of containers are not relayed');
 });
 
-test('a node that is down, too old or silent is named', async (t) => {
+test('a node that is down or silent is named', async (t) => {
   await using node = await openNode();
   await t.throwsAsync(node.call(LOGS, { state: 'down' }), { message: /^node w1 is down/ });
-  await t.throwsAsync(node.call(LOGS, { version: engineVersionOf('0.3.0') }), {
-    message: /^node w1 is too old/,
-  });
   node.server.add('ApiRelay', 'manager', {
     async *connect(_requests: unknown, { signal }: CallInfo) {
       await once(signal, 'abort');

@@ -2,10 +2,10 @@ import test from 'ava';
 import type { RevisionView } from '#proto/api/services.ts';
 import type { DeploymentView } from '#proto/api/stacks.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { ApiLab, node, web } from './lab.ts';
+import { ApiLab, web } from './lab.ts';
 
 async function openLab(): Promise<ApiLab> {
   const lab = await ApiLab.open({}, false);
@@ -171,17 +171,9 @@ test('promotion: an update that waits for canaries continues, and others are ref
   t.like(await promote(), { status: 400 });
 });
 
-test('authors: histories name the caller of each change, unless a manager still ran release 0.3.0', async (t) => {
+test('authors: histories name the caller of each change', async (t) => {
   await using lab = await openLab();
-  const manager = (release: string): Promise<void> =>
-    lab.write(node('m2', { role: 'manager', engineVersion: `28.3.3+shoal.${release}` }), {
-      kind: 'setManagerStatus',
-      nodeId: 'm2' as NodeId,
-      manager: { raftId: 2, addr: '', raftAddr: '', reachability: 'reachable' },
-    });
-  await manager('0.3.0');
   await lab.create(part('web', 'web:1'));
-  await manager('0.4.0');
   for (const name of ['ann', 'bob']) {
     lab.caller = { ...ADMINISTRATOR, name };
     await update(lab, part('web', `web:${name}`));
@@ -189,11 +181,11 @@ test('authors: histories name the caller of each change, unless a manager still 
   const revisions = (await lab.get('/shoal/services/shop_web/revisions')).body as RevisionView[];
   t.deepEqual(
     revisions.map(({ Author }) => Author),
-    [undefined, 'ann', 'bob'],
+    [ADMINISTRATOR.name, 'ann', 'bob'],
   );
   const deployments = (await lab.get('/shoal/stacks/shop/deployments')).body as DeploymentView[];
   t.deepEqual(
     deployments.map(({ Authors }) => Authors),
-    [[], ['ann'], ['bob']],
+    [[ADMINISTRATOR.name], ['ann'], ['bob']],
   );
 });

@@ -19,7 +19,6 @@ function factsOf(managers: readonly Partial<Builder>[], more: Partial<BuilderFac
     local: local as Builder,
     others,
     cachedOn: [],
-    hasOlderManagers: false,
     ...more,
   };
 }
@@ -83,13 +82,6 @@ test('builder: labels that leave no reachable manager are a problem', (t) => {
 test('builder: warns of another architecture', (t) => {
   const { warnings } = chooseBuilder(factsOf([{}, { ...YES, ...ARM }]));
   t.regex(warnings.join('\n'), /^m2 builds for linux\/arm64, but m1 is linux\/amd64/);
-});
-
-test('builder: during an upgrade the connected manager builds, and warns if the label says otherwise', (t) => {
-  const facts = factsOf([{}, YES], { hasOlderManagers: true, cachedOn: ['m2'] });
-  t.is(chooseBuilder(facts).node.name, 'm1');
-  t.regex(chooseBuilder(facts).warnings.join(), /needs Shoal 0\.6\.0 on all managers/);
-  t.is(chooseReceiver(facts).node.name, 'm1');
 });
 
 test('worker: labels, cache and room choose among workers, and no manager takes their place', (t) => {

@@ -1,19 +1,7 @@
 import test from 'ava';
 import type { Leadership, Member } from '#manager/consensus/consensus.ts';
 import { LeaderContact } from '#manager/dispatcher/leader-contact.ts';
-import { openDispatcher } from '#manager/dispatcher/open.ts';
 import type { StoreView } from '#manager/store/view.ts';
-import { messageOf } from '#proto/base/errors.ts';
-import { nullLog } from '#proto/base/log.ts';
-import { nullMetrics } from '#proto/base/metrics.ts';
-import { seededRandom } from '#proto/base/random.ts';
-import { nodeDescription } from '#proto/convert/node.ts';
-import type { AgentMessage } from '#proto/gen/shoal.ts';
-import { decode, encode } from '#proto/rpc/codec.ts';
-import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
-import type { NodeId } from '#proto/types/ids.ts';
-import { openTestStore } from '../../../support/local-log.ts';
-import { descriptionOf, nodeReady } from '../../../support/store-changes.ts';
 
 const FOLLOWING: Leadership = { term: 1, leading: false, leader: { raftId: 2 } as Member };
 
@@ -69,37 +57,4 @@ test('contact: the replies of a leader that does not hear its quorum do not coun
   state.leadership = { ...FOLLOWING, leading: true, isOutOfContact: true };
   replyFor(4, 7);
   t.is(contact.reasonToLeave(), 'the manager does not hear its quorum');
-});
-
-test('agent of 0.3.0: a manager without a leader ends its session at once, and the next one after 30 s', async (t) => {
-  await using at = openTestStore();
-  await at.store.update({ changes: [nodeReady('n1')] });
-  const { store, clock, log: consensus } = at;
-  const others = { dialer: {} as RpcDialer, random: seededRandom(1), log: nullLog, metrics: nullMetrics };
-  await using parts = openDispatcher({ nodeId: 'm1' as NodeId, store, clock, consensus, ...others });
-  const sent = (message: object): AgentMessage => decode('AgentMessage', encode('AgentMessage', message));
-  async function* requests(): AsyncGenerator<AgentMessage> {
-    yield sent({ hello: { description: nodeDescription.toWire(descriptionOf('n1')) } });
-    for (;;) yield await clock.sleep(5_000).then(() => sent({ heartbeat: {} }));
-  }
-  const ends: string[] = [];
-  const call = {
-    peer: { nodeId: 'n1' } as PeerIdentity,
-    peerAddr: 'n1:1',
-    signal: new AbortController().signal,
-  };
-  const begin = (): void =>
-    void Array.fromAsync(parts.dispatcher.session(requests(), call)).catch((error) =>
-      ends.push(messageOf(error)),
-    );
-  begin();
-  await clock.advance(10_000);
-  consensus.loseLeadership();
-  await clock.advance(4_000);
-  t.deepEqual(ends, ['the manager knows no leader']);
-  begin();
-  await clock.advance(29_000);
-  t.is(ends.length, 1);
-  await clock.advance(5_000);
-  t.is(ends.length, 2);
 });

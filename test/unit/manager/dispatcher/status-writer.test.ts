@@ -34,32 +34,26 @@ test('status writer: a node reports a task that the view of a slow leader does n
   t.is(store.view().tasks.get(task)?.status.state, TaskState.Failed);
 });
 
-for (const [release, isActive, outcome] of [
-  ['0.6.0', false, 'gets connections only after a new report'],
-  ['0.5.0', true, 'keeps its result, which that release would not repeat'],
-] as const)
-  test(`status writer: a task that passed its traffic check before its node with ${release} was down ${outcome}`, async (t) => {
-    await using at = openTestStore();
-    const { clock, store } = at;
-    const node = 'n1' as NodeId;
-    await store.update({ changes: [nodeReady(node), service('s1'), allocationOf('s1', [], true)] });
-    const task = await placeTask(at, { service: 's1', slot: 1, node });
-    const writer = new StatusWriter({ store, clock, metrics: nullMetrics });
-    const getsConnections = async () => {
-      await writer.flushed();
-      const row = store.view().tasks.get(task);
-      return row && endpointInfo(store.view(), row)?.active;
-    };
-    const passing = statusOf(TaskState.Running, { passesTraffic: true });
-    const described = descriptionOf(node);
-    const engine = { ...described.engine, version: `28.0.0+shoal.${release}` };
-    writer.addNode(node, { state: 'ready', description: { ...described, engine } });
-    writer.addStatus(node, task, passing);
-    t.true(await getsConnections());
-    writer.addNode(node, { state: 'down' });
-    t.false(await getsConnections());
-    writer.addNode(node, { state: 'ready' });
-    t.is(await getsConnections(), isActive);
-    writer.addStatus(node, task, passing);
-    t.true(await getsConnections());
-  });
+test('status writer: a task that passed its traffic check before its node was down gets connections only after a new report', async (t) => {
+  await using at = openTestStore();
+  const { clock, store } = at;
+  const node = 'n1' as NodeId;
+  await store.update({ changes: [nodeReady(node), service('s1'), allocationOf('s1', [], true)] });
+  const task = await placeTask(at, { service: 's1', slot: 1, node });
+  const writer = new StatusWriter({ store, clock, metrics: nullMetrics });
+  const getsConnections = async () => {
+    await writer.flushed();
+    const row = store.view().tasks.get(task);
+    return row && endpointInfo(store.view(), row)?.active;
+  };
+  const passing = statusOf(TaskState.Running, { passesTraffic: true });
+  writer.addNode(node, { state: 'ready', description: descriptionOf(node) });
+  writer.addStatus(node, task, passing);
+  t.true(await getsConnections());
+  writer.addNode(node, { state: 'down' });
+  t.false(await getsConnections());
+  writer.addNode(node, { state: 'ready' });
+  t.false(await getsConnections());
+  writer.addStatus(node, task, passing);
+  t.true(await getsConnections());
+});

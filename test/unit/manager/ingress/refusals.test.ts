@@ -5,7 +5,7 @@ import { ENCRYPTED } from '#proto/types/encryption.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { ApiLab, node } from '../api/lab.ts';
+import { ApiLab } from '../api/lab.ts';
 import { file, publishing, service } from '../deployments/api/stack-lab.ts';
 import { labelSwarm, outcomeOf, put, routed, selfSigned, USERS } from './routed.ts';
 
@@ -227,23 +227,6 @@ test('the hosts of all routes are limited', async (t) => {
     ...Array.from({ length: 50 }, (_, at) => stored(`s${at}`, { 'shoal.http.host': hosts(at) })),
   );
   t.regex(await put(lab, routed('web', { host })), /would have 5001 hosts, and can have 5000/);
-});
-
-test('a route is refused while a worker runs release 0.3.0', async (t) => {
-  await using lab = await ApiLab.open();
-  await lab.write(node('w1', { engineVersion: '28.3.3+shoal.0.3.0' }));
-  t.regex(await put(lab, routed('web', { host })), /w1 cannot read HTTP routes/);
-});
-
-test('a key that release 0.5.0 does not know is refused while a worker runs that, also in a named route', async (t) => {
-  await using lab = await ApiLab.open();
-  await lab.write(node('w1', { engineVersion: '28.3.3+shoal.0.5.0' }));
-  await lab.call('POST', '/configs/create', file('page', '<p>Sorry'));
-  t.is(await put(lab, routed('web', { 'a.host': host })), 'ok');
-  t.regex(
-    await put(lab, routed('web', { 'a.host': host, 'a.error-page': 'page' })),
-    /w1 cannot read the label shoal.http.error-page/,
-  );
 });
 
 test('a long error page and a weak bypass key are refused, also in a rotation', async (t) => {

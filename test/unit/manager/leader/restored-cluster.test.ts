@@ -1,4 +1,5 @@
 import test from 'ava';
+import { requireCluster } from '#manager/control/cluster.ts';
 import { resumption, suspendedView } from '#manager/control/suspensions.ts';
 import { pendingVolumesOf } from '#manager/deployments/removal/volumes.ts';
 import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
@@ -12,7 +13,7 @@ import { planReport } from '#manager/volumes/reports.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { Stack } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Cluster } from '#proto/types/objects.ts';
+import { PREVIOUS_VERSION } from '#proto/types/version.ts';
 import { clusterRow, testCa } from '#test/support/certificates.ts';
 import {
   MINUTE_MS,
@@ -30,9 +31,7 @@ const backup = { id: 'abcd1234', atMs: 5_000, sizeBytes: 1 };
 
 async function open(): Promise<OperatedCluster> {
   const cluster = new OperatedCluster();
-  // With another id, the store would have two rows of the cluster.
-  const { id } = cluster.view.cluster as Cluster;
-  cluster.commit([{ kind: 'putCluster', cluster: { ...clusterRow(await testCa()), ...SETTINGS, id } }]);
+  cluster.commit([{ kind: 'putCluster', cluster: { ...clusterRow(await testCa()), ...SETTINGS } }]);
   return cluster;
 }
 
@@ -88,7 +87,7 @@ test('restored managers: a dump that has been loaded since is not restored again
 
 test('restored managers: older nodes in the backup do not prevent the first write', async (t) => {
   const cluster = await open();
-  cluster.release('b', '0.5.0', true);
+  cluster.release('b', PREVIOUS_VERSION, true);
   const manager = { raftId: 1, addr: 'b:1', raftAddr: 'b:2', reachability: 'reachable' } as const;
   cluster.commit([REMOVAL, { kind: 'setManagerStatus', nodeId: 'b' as NodeId, manager }]);
   for (const isTrial of [false, true])
@@ -111,8 +110,8 @@ test('trial: forgets the other nodes, and backs nothing up, also after a recover
 });
 
 test('trial: is closed although the original was once an open trial, and a recovery keeps it open', async (t) => {
-  const cluster = await open();
-  const row = cluster.view.cluster as Cluster;
+  const cluster = new OperatedCluster();
+  const row = { ...clusterRow(await testCa()), id: requireCluster(cluster.view).id };
   const labels = { 'shoal.trial.open': 'true', team: 'shop' };
   cluster.commit([{ kind: 'putCluster', cluster: { ...row, isTrial: true, spec: { ...row.spec, labels } } }]);
   cluster.commit(forceNewClusterChanges(cluster.view, { self: A, nowMs: cluster.nowMs }, seededRandom(2)));

@@ -4,12 +4,11 @@ import { defaultHostnameOf } from '#manager/orchestrator/hostnames/names.ts';
 import { slotHostnameOf } from '#manager/orchestrator/hostnames/slots.ts';
 import { namedContainerId } from '#proto/types/hostnames.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { Node, Task } from '#proto/types/objects.ts';
+import type { Task } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { ENGINE_VERSION, SHOAL_VERSION } from '#proto/types/version.ts';
-import { clusterRow, networkRow, nodeRow } from '../leader/rows.ts';
+import { clusterRow, networkRow } from '../leader/rows.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
 const LABELS = { [STACK_LABEL]: 'shop', 'shoal.names': 'compose' };
@@ -100,21 +99,6 @@ test('host names: if an older node has ignored the name, the slot keeps the one 
     lab.crash();
   }
   t.deepEqual(lab.hostnames, [OLD_NAME]);
-});
-
-test('host names: beside an older manager nothing is stored, and earlier tasks give the name', (t) => {
-  const lab = new Lab({}, 5);
-  const description = {
-    ...nodeRow('m').description,
-    engine: { version: ENGINE_VERSION.replace(SHOAL_VERSION, '0.5.0') },
-  };
-  const manager = { raftId: 1, addr: '', raftAddr: '', reachability: 'reachable' };
-  lab.node('m', { role: 'manager' }, { role: 'manager', manager, description } as Node);
-  for (const id of ['a'.repeat(64), namedContainerId('b'.repeat(64))]) {
-    lab.runsIn(id);
-    lab.crash();
-  }
-  t.deepEqual([lab.view.hostnames.size, lab.hostnames], [0, [OLD_NAME]]);
 });
 
 test('host names: each node has its own for a global service', (t) => {

@@ -100,14 +100,6 @@ test('restore test: fails for a dump that only a service which has ended could l
   t.regex(errorOf(cluster), /^no service could load the dump of volume shop_dump/);
 });
 
-test('restore test: fails while a node that could not isolate its tasks accepts some', (t) => {
-  const cluster = shop();
-  cluster.release('c', '0.5.0');
-  t.regex(errorOf(cluster), /^node c needs Shoal 0.6.0/);
-  cluster.node('c', { availability: 'pause' });
-  t.is(errorOf(cluster), '');
-});
-
 test('restore test: takes a node with room, and ends before its disk is full', (t) => {
   const cluster = shop({ task: { resources: { reservations: { memoryBytes: GB } } } });
   cluster.machines = { a: { diskBytes: 75 * GB }, b: { memoryBytes: 7 * GB }, c: { diskBytes: 75 * GB } };

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { decodeEntry } from '#manager/store/log-entry.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
-import { SCHEMA, TABLES } from '#manager/store/schema.ts';
-import { isOlder, SHOAL_VERSION } from '#proto/types/version.ts';
+import { TABLES } from '#manager/store/schema.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { RELEASE_COMMITS } from '#test/support/releases.ts';
 
 const DIRECTORY = join(import.meta.dirname, '../../../data/histories');
@@ -78,13 +78,16 @@ test('history 0003: restarted in the middle of large transactions, it gives the 
   t.is(snapshot[7], 3, 'it ends in the middle of one: its snapshot is of format 3');
 });
 
+/** New tables are added at the end. Releases that are not listed have all. */
+const TABLE_COUNTS: Readonly<Record<string, number>> = { '0.2.0': 9, '0.3.0': 9, '0.4.0': 24, '0.5.0': 25 };
+
 for (const release of [...Object.keys(RELEASE_COMMITS), SHOAL_VERSION])
   test(`history ${release}: has a row in every table of that release`, (t) => {
     const advice = 'see test/data/histories/README.md';
     t.true(names.includes(release), advice);
     const machine = new StoreMachine();
     machine.apply(entriesOf(release));
-    const tables = TABLES.filter((table) => !isOlder(release, SCHEMA[table].since?.release ?? release));
+    const tables = TABLES.slice(0, TABLE_COUNTS[release]);
     const empty = tables.filter((table) => [...machine.view()[`${table}s`].all()].length === 0);
     t.deepEqual(empty, [], advice);
   });

@@ -10,7 +10,6 @@ import type { CallInfo } from '#proto/rpc/types.ts';
 import type { ClusterId, NodeId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
-import { descriptionOf } from '#test/support/store-changes.ts';
 import { copyOn, operationOn, STAMP, volumeOn } from '#test/support/volume-rows.ts';
 import { ApiLab, node } from '../api/lab.ts';
 
@@ -99,23 +98,9 @@ test('report: impossible names and oversized labels are left out, and too many n
   await t.throwsAsync(report(lab, 'w1', ...many), { message: /2001 volumes, expected at most 2000/ });
 });
 
-test('report: refused for a node that has left, and while a manager is too old', async (t) => {
+test('report: refused for a node that has left', async (t) => {
   await using lab = await labWith();
   await t.throwsAsync(report(lab, 'gone', { folder: {} }), { code: 'FORBIDDEN' });
-  const nodeId = 'w2' as NodeId;
-  const description = { ...descriptionOf('w2'), engine: { version: '28.3.3+shoal.0.3.0' } };
-  await lab.write(
-    { kind: 'setNodeStatus', nodeId, status: { state: 'ready' }, description },
-    {
-      kind: 'setManagerStatus',
-      nodeId,
-      manager: { addr: 'w2:2377', raftAddr: 'w2:1', raftId: 2, reachability: 'reachable' },
-    },
-  );
-  await t.throwsAsync(report(lab, 'w1', { folder: {} }), {
-    code: 'FAILED_PRECONDITION',
-    message: /^w2 cannot read the records of volumes: upgrade/,
-  });
 });
 
 test('repository: only the node of a running backup or restore gets the password', async (t) => {

@@ -4,7 +4,6 @@ import { autoscalingOf } from '#manager/orchestrator/autoscale/settings.ts';
 import { scheduleOf } from '#manager/orchestrator/schedules/settings.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { editDistance } from '#proto/base/text.ts';
-import { serviceSpec } from '#proto/convert/service.ts';
 import { checkSettings, LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
 import {
   nodeSettingsOf,
@@ -16,7 +15,6 @@ import {
 import { SETTINGS } from '#proto/types/settings/table.ts';
 import { duration } from '#proto/types/settings/value-types.ts';
 import type { ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
-import { isOlder, SHOAL_VERSION } from '#proto/types/version.ts';
 import fc from '#test/support/fast-check.ts';
 import { sized } from '#test/support/suite.ts';
 
@@ -27,13 +25,12 @@ const READERS = {
   volume: volumeSettingsOf,
 };
 
-test('table: names are unique, defaults are valid, and required labels and releases exist', (t) => {
+test('table: names are unique, defaults are valid, and required labels exist', (t) => {
   const labels = SETTINGS.map(({ label }) => label);
   t.is(new Set(SETTINGS.map(({ kind, label }) => `${kind} ${label}`)).size, labels.length);
-  for (const { label, type, fallback, needs = label, since } of SETTINGS) {
+  for (const { label, type, fallback, needs = label } of SETTINGS) {
     t.true(fallback === undefined || type.parse(fallback) !== undefined, label);
     t.true(labels.includes(needs), label);
-    t.false(isOlder(SHOAL_VERSION, since), label);
   }
 });
 
@@ -55,25 +52,6 @@ test('spare-manager: booleans, durations and seconds', (t) => {
   for (const [expected, values] of cases)
     for (const value of values)
       t.is(nodeSettingsOf({ labels: { 'shoal.spare-manager': value } }).spareAfterMs, expected, value);
-});
-
-test('booleans: a word that release 0.3.0 does not know needs release 0.4.0', (t) => {
-  const read = (value: string): unknown[] => {
-    const labels = { 'shoal.schedule': '@daily', 'shoal.schedule.suspend': value };
-    const spec: ServiceSpec = {
-      name: 'job',
-      labels,
-      mode: { kind: 'global-job' },
-      task: { container: { image: 'job' } },
-    };
-    return [settingsOf(spec).suspended, serviceSpec.needOf?.(spec)?.release];
-  };
-  t.deepEqual(['true', 'false', 'yes', '0'].map(read), [
-    [true, '0.3.0'],
-    [false, '0.3.0'],
-    [true, '0.4.0'],
-    [false, '0.4.0'],
-  ]);
 });
 
 test('warnings: an unknown label gets the nearest known name', (t) => {

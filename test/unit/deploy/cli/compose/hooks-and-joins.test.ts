@@ -1,7 +1,6 @@
 import test from 'ava';
 import { checkServiceLabels } from '#manager/control/service-labels.ts';
 import { changesTasks, isUnchanged } from '#manager/deployments/plan/wanted-spec.ts';
-import { serviceSpec } from '#proto/convert/service.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { placesOf, specOf, translated, translatedService } from './translated.ts';
 
@@ -20,12 +19,10 @@ test('hooks: all keys reach the settings, without a warning', (t) => {
   t.deepEqual([...warnings, ...problems], []);
 });
 
-test('hooks: pre_stop, which 0.4.0 left out, changes no task and needs no upgraded node', (t) => {
+test('hooks: pre_stop changes no task', (t) => {
   const [without, { spec }] = [translatedService({}), translatedService({ pre_stop: [HOOK] })];
   t.false(isUnchanged(without, spec));
   t.false(changesTasks(without, spec));
-  t.deepEqual(serviceSpec.needOf?.(spec), serviceSpec.needOf?.(without.spec));
-  t.is(serviceSpec.needOf?.(translatedService({ post_start: [HOOK] }).spec)?.release, '0.5.0');
 });
 
 test('hooks: a dependent starts after the post_start hooks', (t) => {
@@ -44,7 +41,6 @@ test('namespaces: a service or its container name is joined and waited for', (t)
     'shoal.depends-on': 'web:started',
   });
   t.notThrows(() => checkServiceLabels(spec));
-  t.is(serviceSpec.needOf?.(spec)?.release, '0.5.0');
 });
 
 test('namespaces: what cannot be shared is refused at its key, and replicas of the host are warned of', (t) => {

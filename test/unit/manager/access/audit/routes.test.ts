@@ -83,25 +83,18 @@ test('audit: merges the records of all managers by time, and tells whether the l
   t.deepEqual((await ask('user=ann&since=2&until=2.5')).found, ['2 two']);
 });
 
-test('audit: names the managers that fail, run an old release or stay silent', async (t) => {
+test('audit: names the managers that fail or stay silent', async (t) => {
   await using lab = await ApiLab.open();
   const clock = new VirtualClock();
-  const failing = (code: 'UNAVAILABLE' | 'NOT_IMPLEMENTED'): AuditSource => ({
-    read: () => Promise.reject(new ShoalError(code, 'no connection')),
-  });
+  const down: AuditSource = { read: () => Promise.reject(new ShoalError('UNAVAILABLE', 'no connection')) };
   const silent = { read: () => new Promise<never>(() => undefined) };
-  const asked = askerOf(
-    lab,
-    { down: failing('UNAVAILABLE'), old: failing('NOT_IMPLEMENTED'), silent },
-    clock,
-  )();
+  const asked = askerOf(lab, { down, silent }, clock)();
   await settlePromises();
   await clock.advance(10_000);
   const { found, Unanswered } = await asked;
   t.is(found?.length, 2);
   t.deepEqual(Unanswered, [
     { Node: 'down', Reason: 'no connection' },
-    { Node: 'old', Reason: 'its release keeps no audit records' },
     { Node: 'silent', Reason: 'no response within 10 seconds' },
   ]);
 });

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { engineVersionOf } from '#proto/types/version.ts';
-import { type Answer, ApiLab, node, web } from '../lab.ts';
+import { type Answer, ApiLab, web } from '../lab.ts';
 
 /* Settings of services that Docker Swarm does not have: secrets in variables, and those of `docker run`. */
 
@@ -116,13 +115,3 @@ for (const [what, containerOf, message] of references)
     const spec = specWith(containerOf(await secretOf(lab, 'value')));
     t.regex(messageOf(await lab.call('POST', '/services/create', spec)), message);
   });
-
-test('secret in a variable: refused while a worker runs a release that would ignore it', async (t) => {
-  await using lab = await ApiLab.open();
-  await lab.write(node('old', { engineVersion: engineVersionOf('0.3.0') }));
-  const spec = specWith({ Secrets: [{ ...(await secretOf(lab, 'value')), Environment: { Name: 'A' } }] });
-  t.regex(
-    messageOf(await lab.call('POST', '/services/create', spec)),
-    /old cannot read secrets as environment variables: upgrade to Shoal 0.4.0/,
-  );
-});

@@ -1,7 +1,5 @@
 import test from 'ava';
 import type { DeploymentRequest } from '#proto/api/stacks.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
-import { node } from '../../api/lab.ts';
 import { StackLab, service } from './stack-lab.ts';
 
 const READ_ONLY = { UID: 0, GID: 0, Mode: 0o644 };
@@ -21,7 +19,7 @@ function isWritable({ view }: StackLab): boolean {
   return view.services.byName('shop_web')?.spec.task.container.configs?.[0]?.origin?.writable === true;
 }
 
-test('origins: a service of 0.5.0 gets them with its next change, and keeps them for an older client', async (t) => {
+test('origins: a service of 0.5.0 gets them with its next change, and keeps them for a request without any', async (t) => {
   await using lab = await StackLab.open();
   await lab.deploy(stack());
   t.like(await lab.plan(stack(WRITABLE)), { Unchanged: true, Notices: [{ Level: 'note' }] });
@@ -37,12 +35,4 @@ test('origins: the removal of :ro is a change, which the plan shows', async (t) 
   t.regex(JSON.stringify(await lab.plan(stack(WRITABLE))), /writable/);
   await lab.deploy(stack(WRITABLE));
   t.true(isWritable(lab));
-});
-
-test('origins: a stack is deployed without them while a node runs 0.5.0', async (t) => {
-  await using lab = await StackLab.open();
-  lab.store.write([node('w1', { engineVersion: engineVersionOf('0.5.0') })]);
-  t.regex(String((await lab.plan(stack(WRITABLE))).Warnings), /after all nodes run Shoal 0\.6\.0/);
-  await lab.deploy(stack(WRITABLE));
-  t.deepEqual([lab.view.services.size, isWritable(lab)], [1, false]);
 });

@@ -1,16 +1,17 @@
 import test from 'ava';
+import { newDeployment } from '#manager/deployments/control/deployments.ts';
 import type { NodeSurvey } from '#manager/deployments/control/places/survey.ts';
 import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
+import type { DeploymentId } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
 import type { HostPathContent } from '#proto/types/volumes/host-folders.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { node, SELF } from '../../api/lab.ts';
+import { SELF } from '../../api/lab.ts';
 import { bind, nodesOf, openLab, running, surveyed, THREE, tiesOf, UPLOADS, user } from './places-lab.ts';
 import { service, volume } from './stack-lab.ts';
 
@@ -61,8 +62,6 @@ test('places: users of one volume whose constraints contradict each other are re
 
 test('places: the unchanged files of a stack of 0.4.0 replace no task, wherever its tasks run', async (t) => {
   await using lab = await openLab();
-  const manager = (release: string) =>
-    node(SELF, { role: 'manager', engineVersion: engineVersionOf(release) });
   const Services = [
     user('web', UPLOADS, THREE),
     user('db', bind('/srv/db')),
@@ -70,10 +69,21 @@ test('places: the unchanged files of a stack of 0.4.0 replace no task, wherever 
     user('one', bind('/srv/own'), { on: 'w1' }),
     user('other', bind('/srv/own'), { on: 'w2' }),
   ];
-  lab.store.write([manager('0.4.0')]);
-  await lab.deploy({ Services });
+  // That release wrote neither the label of shared volumes nor ties.
+  const today = surveyed(lab, { Services }, {});
+  const services = today.spec.services.map((spec, at) => {
+    const placement = { constraints: at < 3 ? [] : [`node.hostname==w${at - 2}`] };
+    const { 'shoal.volume.shared': _, ...labels } = spec.labels ?? {};
+    const container = { ...spec.task.container, image: `nginx:1@sha256:${'a'.repeat(64)}` };
+    return { ...spec, labels, task: { container, placement } };
+  });
+  const old = { ...today, spec: { ...today.spec, services } };
+  lab.store.write([
+    ...old.changes,
+    newDeployment(lab.view, old, 'd1' as DeploymentId, lab.api.opened.clock.wallMs()),
+  ]);
+  await lab.settle();
   const before = running(lab);
-  lab.store.write([manager('0.5.0')]);
   const copies = ['w1', 'w2'].map((id) => ({ nodeId: id as NodeId, folder: { sizeBytes: 1 }, asides: [] }));
   const uploads = { ...(lab.view.volumes.get('shop_uploads') as Volume), copies };
   t.true(isSplit(lab.view, uploads), 'the status needs no deployment to find a split volume');

@@ -1,5 +1,4 @@
 import test from 'ava';
-import type { NodeId } from '#proto/types/ids.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { DIGEST, node, SELF } from '../../api/lab.ts';
 import {
@@ -251,30 +250,6 @@ test('images: a mount of an unbuilt image is planned with its last build', async
   lab.api.images.known.set(`assets:latest@${DIGEST}`, DIGEST);
   await lab.deploy(stackWith(`assets:latest@${DIGEST}`));
   t.like(await lab.plan({ ...stackWith('assets'), Unbuilt: ['shop_assets'] }), { Unchanged: true });
-});
-
-test('upgrade: a manager of 0.3.0 is named as a problem', async (t) => {
-  await using lab = await StackLab.open();
-  lab.store.write([node('m2', { role: 'manager' })]);
-  const { description, status } = lab.view.nodes.get('m2' as NodeId)!;
-  const nodeId = 'm2' as NodeId;
-  lab.store.write([
-    {
-      kind: 'setNodeStatus',
-      nodeId,
-      status,
-      description: { ...description!, engine: { version: '28.3.3+shoal.0.3.0' } },
-    },
-    {
-      kind: 'setManagerStatus',
-      nodeId,
-      manager: { raftId: 2, addr: '', raftAddr: '', reachability: 'reachable' },
-    },
-  ]);
-  t.regex(
-    (await lab.problems({ Services: [service('web')] })).join(),
-    /m2 cannot read deployments of stacks/,
-  );
 });
 
 test('placement: a limit above the processors of every node is refused, and no remedy names an option', async (t) => {

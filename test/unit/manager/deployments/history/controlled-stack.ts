@@ -40,7 +40,7 @@ export class ControlledStack extends DeployedStack {
     const images = { resolve: () => Promise.reject(new Error('no registry')) };
     this.#services = new Services({ pinImages: false }, { ...shared, images, log: nullLog });
     this.rollouts = new Rollouts(shared);
-    this.rollbacks = new StackRollbacks({ ...shared, rollouts: this.rollouts });
+    this.rollbacks = new StackRollbacks(shared);
   }
 
   service(name: string): Service {

@@ -1,8 +1,6 @@
 import test from 'ava';
 import { specOfRevision } from '#manager/control/revisions.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
-import { descriptionOf } from '#test/support/store-changes.ts';
 import { sized } from '#test/support/suite.ts';
 import { ONCE } from '../../orchestrator/updates/deployed-stack.ts';
 import { ControlledStack } from './controlled-stack.ts';
@@ -165,17 +163,6 @@ test('stack rollback: is refused as a whole if a secret was removed, and warns o
   t.is(stack.images, 'cache:2 web:2 worker:2');
 });
 
-test('stack rollback: while a manager runs release 0.3.0, it updates the services to the last good specs', async (t) => {
-  const stack = shop();
-  const description = { ...descriptionOf('b'), engine: { version: engineVersionOf('0.3.0') } };
-  const manager = { raftId: 2, addr: 'b:1', raftAddr: 'b:2', reachability: 'reachable' } as const;
-  stack.sim.node('b', { role: 'manager' }, { role: 'manager', description, manager });
-  await play(stack, 'docker web:1 worker:1, docker web:bad worker:2');
-  t.deepEqual(await stack.rollBack(), { restores: 1, services: [stack.service('worker').id], warnings: [] });
-  t.is(stack.images, 'web:1 worker:1');
-  t.is(stack.sim.view.deployments.size, 0);
-});
-
 for (const steps of ['docker web:bad', 'shoal web:bad'])
   test(`service rollback: after ${steps} went back, the failed spec is not restored`, async (t) => {
     const stack = shop(steps.startsWith('shoal'));
@@ -207,7 +194,7 @@ test('service rollback: a revision is restored without waiting for a job that ha
   stack.fields.web = { dependsOn: 'migrate:completed' };
   await play(stack, 'docker migrate:1 web:1, docker migrate:2 web:2, docker migrate:bad web:3');
   const service = stack.service('web');
-  await stack.rollouts.restore([{ service, spec: specOfRevision(stack.sim.view, service, 1) }]);
+  await stack.rollouts.restore(service, specOfRevision(stack.sim.view, service, 1));
   stack.sim.settle();
   t.deepEqual(stack.running('web'), ['web:1']);
 });

@@ -5,18 +5,17 @@ import type { Deployment, DeploymentId, DeploymentStatus } from '#proto/types/de
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node, Stored } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 
 /** Returns a node that is ready. It is a manager if its name begins with `m`. */
-export function putNode(name: string, release = SHOAL_VERSION): Change {
+export function putNode(name: string): Change {
   const role = name.startsWith('m') ? 'manager' : 'worker';
   const node: Omit<Node, keyof Stored> = {
     id: name as NodeId,
     spec: { role, availability: 'active' },
     role,
     status: { state: 'ready' },
-    description: { ...descriptionOf(name), engine: { version: engineVersionOf(release) } },
+    description: descriptionOf(name),
   };
   return { kind: 'putNode', node };
 }

@@ -102,8 +102,8 @@ test('the copy of a node that is down is replaced, on a worker if no manager is 
   t.deepEqual(await after(nodeState('m2', 'down')), ['copy a']);
 });
 
-test('a copy that fails goes to the next node, but to none of release 0.3.0', async (t) => {
-  const nodes = [putNode('a', '0.3.0'), putNode('b'), putNode('c'), putNode('m1')];
+test('a copy that fails goes to the next node', async (t) => {
+  const nodes = [putNode('b'), putNode('c'), putNode('m1')];
   const { after, broken } = await keep(t, nodes, 'm1');
   broken.add('b');
   t.deepEqual(await after(USE), ['ask m1', 'copy b', 'copy c']);

@@ -2,8 +2,7 @@ import test from 'ava';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { FAULT_WORDS, TaskState } from '#proto/types/states.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
-import { clusterRow, nodeRow } from '../../leader/rows.ts';
+import { clusterRow } from '../../leader/rows.ts';
 import { deployed, JOB, SimulatedStack, START_FIRST, spec } from './simulated-stack.ts';
 
 for (const failureAction of ['pause', 'continue', 'rollback'] as const)
@@ -274,17 +273,4 @@ test('a port that another service has taken, or a removed secret, ends the deplo
     sim.tasksOf('web').map(({ status }) => status.state),
     [TaskState.Running],
   );
-});
-
-test('a spec that a worker of an older release cannot read ends the deployment before the write', (t) => {
-  const sim = deployed(spec('web:1'));
-  const { description } = nodeRow('a');
-  sim.node(
-    'a',
-    {},
-    description && { description: { ...description, engine: { version: engineVersionOf('0.3.0') } } },
-  );
-  const labels = { 'shoal.schedule': '@daily', 'shoal.schedule.suspend': 'no' };
-  t.is(sim.deploy([spec('web:2'), spec('nightly:1', { ...JOB, labels })]), 'rolled-back');
-  t.regex(sim.progress().summary, /service shop_nightly: a cannot read .*; no service was changed$/);
 });

@@ -43,16 +43,11 @@ test('dns enable: a wrong setting, or a login that only reads, changes nothing',
   t.is(lab.view.version, version);
 });
 
-test('dns enable: refuses private addresses for a public name, and an older manager', async (t) => {
+test('dns enable: refuses private addresses for a public name', async (t) => {
   await using lab = await DnsLab.open();
   lab.provider.set(SHOP, 'A', [A]);
   await lab.api.write(node('a'), node('b'), node('c'));
   await t.throwsAsync(lab.enable(), { message: /advertise private ones.*shoal.ingress.addresses/ });
-  await lab.api.write(node('m2', { role: 'manager', engineVersion: '28.3.3+shoal.0.5.0' }));
-  await t.throwsAsync(lab.enable(), { message: /upgrade m2 first/ });
-  await t.throwsAsync(lab.setLabels({ 'shoal.ingress.address-hook': 'web' }), {
-    message: /upgrade m2 first/,
-  });
 });
 
 test('dns enable: a login for certificates stays one when its token is replaced, and its secret cannot be removed', async (t) => {

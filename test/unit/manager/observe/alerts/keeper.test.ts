@@ -3,7 +3,7 @@ import type { StatusView } from '#proto/api/observing.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { testSeeds } from '#test/support/seeds.ts';
 import { sized } from '#test/support/suite.ts';
-import { node, web } from '../../api/lab.ts';
+import { web } from '../../api/lab.ts';
 import { AlertLab, failure, hanging, isFor, lineOf } from './lab.ts';
 
 const OK = Promise.resolve(undefined);
@@ -32,17 +32,13 @@ test('alerts: a lasting problem sends one message at each end, and nothing else 
   t.is(lab.api.view.version, version + 3);
 });
 
-test('alerts: nothing is written without a receiver, or while a manager runs release 0.3.0', async (t) => {
+test('alerts: nothing is written without a receiver', async (t) => {
   await using lab = await AlertLab.open();
   await lab.setNode('w1', 'down');
   await lab.pass(120);
   t.is(lab.api.view.alerts.size, 0);
   await lab.add('ops');
-  await lab.api.write(node('m2', { role: 'manager', engineVersion: '28.3.3+shoal.0.3.0' }));
   await lab.pass(120);
-  t.is(lab.api.view.alerts.size, 0);
-  await lab.api.write(node('m2', { role: 'manager' }));
-  await lab.pass(30);
   t.deepEqual(lab.got('ops'), ['began w1']);
 });
 

@@ -1,13 +1,10 @@
 import { buffer } from 'node:stream/consumers';
 import test from 'ava';
 import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
-import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { withoutKeys } from '#manager/projects/redaction.ts';
 import { withoutStoredFields } from '#manager/store/unstored.ts';
-import type { Cluster, NodeDescription } from '#proto/types/objects.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
+import type { Cluster } from '#proto/types/objects.ts';
 import { ApiLab, SELF } from '../../api/lab.ts';
-import { nodeRow } from '../../leader/rows.ts';
 
 const PATH = '/shoal/export';
 const Url = 'https://otlp.example.com:4318';
@@ -72,24 +69,4 @@ test('export: invalid settings are refused without repeating a secret', async (t
     t.notRegex(JSON.stringify(body), /hidden/);
   }
   t.is(lab.view.cluster?.export, undefined);
-});
-
-test('export: an old worker prevents it, and one that comes later is a problem', async (t) => {
-  await using lab = await ApiLab.open();
-  await lab.call('POST', PATH, { Url });
-  const engine = { version: engineVersionOf('0.3.0') };
-  const node = nodeRow('old');
-  await lab.write({
-    kind: 'putNode',
-    node: { ...node, description: { ...(node.description as NodeDescription), engine } },
-  });
-  t.like((await lab.get(PATH)).body, {
-    Failures: [{ Node: 'old', Reason: 'it is too old: upgrade it to 0.4.0' }],
-  });
-  t.like(findProblems({ view: lab.view, nowMs: 0 }), [{ summary: 'node old exports no logs or metrics' }]);
-  await lab.call('DELETE', PATH);
-  t.regex(
-    JSON.stringify((await lab.call('POST', PATH, { Url })).body),
-    /old cannot read the settings of the export/,
-  );
 });

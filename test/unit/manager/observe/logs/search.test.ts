@@ -95,7 +95,7 @@ test('search: a line is sent as soon as the other nodes have scanned past its ti
   t.true(at.clock.monotonicMs() - startMs <= 1_000);
 });
 
-test('search: nodes that are down, silent or too old are named, also when following', async (t) => {
+test('search: nodes that are down, silent or failing are named, also when following', async (t) => {
   await using at = await openTestStoreWith([...NODES, nodeReady('n4'), nodeState('n4', 'down')]);
   const answers: Record<string, Answer> = {
     async *n1(_request, signal) {
@@ -108,13 +108,13 @@ test('search: nodes that are down, silent or too old are named, also when follow
       yield await Promise.reject(signal.reason as Error);
     },
     async *n3() {
-      yield await Promise.reject(new ShoalError('NOT_IMPLEMENTED', 'unknown method'));
+      yield await Promise.reject(new ShoalError('INTERNAL', 'disk error'));
     },
   };
   const lines = await search(at, answers, { follow: true, tail: 1 }, 5);
   t.deepEqual(lines.slice(0, 3).sort(), [
     '{"warning":"the logs of node n2 are missing: no data from the node for 10000 ms","node":"n2"}',
-    '{"warning":"the logs of node n3 are missing: its release is too old: upgrade it","node":"n3"}',
+    '{"warning":"the logs of node n3 are missing: disk error","node":"n3"}',
     '{"warning":"the logs of node n4 are missing: the node is down","node":"n4"}',
   ]);
   t.deepEqual(lines.slice(3), ['last', 'new']);

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { awaitedIteration, iterationOfTasks } from '#manager/orchestrator/schedules/iteration.ts';
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
@@ -350,19 +350,4 @@ test('job: runs at once when its schedule is removed', (t) => {
   sim.settle();
   t.is(sim.tasks(id).length, 1);
   t.is(sim.get(id).schedule, undefined);
-});
-
-test('scheduled job: during an upgrade, waits until every manager can read its runs', (t) => {
-  const sim = cluster('a');
-  const engine = { version: '28.3.3+shoal.0.2.0' };
-  const description = sim.view.nodes.get('a' as NodeId)?.description ?? t.fail();
-  sim.node('a', {}, { description: { ...description, engine } });
-  const { keepsRevisions: _, ...older } = sim.view.cluster ?? t.fail();
-  sim.commit([{ kind: 'putCluster', cluster: older }]);
-  const id = job(sim);
-  sim.advance(2.5 * HOUR_MS);
-  t.is(sim.get(id).schedule, undefined);
-  sim.node('a', {}, { description });
-  sim.advance(HOUR_MS);
-  t.deepEqual(runs(sim, id), ['3 3 completed']);
 });

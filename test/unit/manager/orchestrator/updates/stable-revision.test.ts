@@ -4,10 +4,8 @@ import { requestedRollback } from '#manager/orchestrator/updates/stable-revision
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { UpdateConfig } from '#proto/types/specs.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
 import { testSeeds } from '#test/support/seeds.ts';
 import { sized } from '#test/support/suite.ts';
-import { nodeRow } from '../../leader/rows.ts';
 import { type Outcome, SimulatedCluster } from '../../leader/simulated-cluster.ts';
 
 const MINUTE_MS = 60_000;
@@ -182,22 +180,6 @@ test('stable revision: when an update follows a completed one, the status does n
   web.update('good:2');
   web.update('hang:1');
   t.like(web.sim.get(web.id).update, { state: 'updating', stableVersion: undefined });
-});
-
-test('stable revision: when a manager runs release 0.3.0, the status has nothing that it cannot read', (t) => {
-  const web = new Web();
-  const description = {
-    ...(nodeRow('a').description ?? t.fail()),
-    engine: { version: engineVersionOf('0.3.0') },
-  };
-  const manager = { raftId: 1, addr: 'a:2377', raftAddr: 'a:2378', reachability: 'reachable' } as const;
-  web.sim.node('a', { role: 'manager' }, { description });
-  web.sim.commit([{ kind: 'setManagerStatus', nodeId: nodeRow('a').id, manager }]);
-  web.update('hang:1');
-  web.scale(3);
-  t.like(web.sim.get(web.id).update, { state: 'updating', stableVersion: undefined });
-  web.sim.advance(20 * MINUTE_MS);
-  t.is(web.result, 'rollback_completed good:1 [good:1 good:1 good:1]');
 });
 
 for (const seed of testSeeds(sized({ short: 2, full: 10 })))

@@ -1,22 +1,11 @@
 import test from 'ava';
 import type { Task } from '#proto/types/objects.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { mount, ReportingCluster } from './reporting-cluster.ts';
 
 const DATA = [mount('data')];
 const replicas = (count: number) => ({ mode: { kind: 'replicated', replicas: count } }) as const;
-
-/** Returns a cluster whose manager c has a release without volumes, until `release` upgrades it. */
-function beforeUpgrade(): ReportingCluster {
-  const sim = new ReportingCluster();
-  sim.release('c', '0.3.0', true);
-  return sim;
-}
-
-function upgrade(sim: ReportingCluster): void {
-  sim.release('c', '0.4.0');
-  sim.settle();
-}
 
 test('records: a new volume gets the node of its first task, and is ready when that node has stamped it', (t) => {
   const sim = new ReportingCluster();
@@ -197,14 +186,15 @@ test('records: with more volumes than a pass may write, no task is placed before
   t.is(sim.tasks(db)[0]?.nodeId, 'a' as Task['nodeId']);
 });
 
-test('adoption: no row is written while a manager is old; then the running task wins and runs on', (t) => {
-  const sim = beforeUpgrade();
-  sim.deploy('db', DATA, { on: 'a' });
-  const db = sim.deploy('db', DATA, { on: 'b' });
-  t.is(sim.view.volumes.size, 0);
+test('adoption: in a state without rows of volumes, the running task wins and runs on', (t) => {
+  const sim = new ReportingCluster();
+  const db = sim.withoutRecords('data', () => {
+    sim.deploy('db', DATA, { on: 'a' });
+    return sim.deploy('db', DATA, { on: 'b' });
+  });
   const before = sim.running(db);
   sim.folder('data', 'a');
-  upgrade(sim);
+  sim.settle();
   t.like(sim.volume('data').data, { nodeId: 'b', state: 'ready' });
   t.deepEqual(sim.running(db), before);
   sim.removeService(db);
@@ -213,35 +203,42 @@ test('adoption: no row is written while a manager is old; then the running task 
 });
 
 test('adoption: without a running task, the node of the task that started last has the data', (t) => {
-  const sim = beforeUpgrade();
-  sim.deploy('db', DATA, { on: 'a' });
-  sim.advance(60_000);
-  const db = sim.deploy('db', DATA, { on: 'b' });
-  sim.deploy('db', DATA);
-  sim.report(sim.running(db)[0] as Task, { state: TaskState.Failed });
-  sim.settle();
-  upgrade(sim);
+  const sim = new ReportingCluster();
+  const db = sim.withoutRecords('data', () => {
+    sim.deploy('db', DATA, { on: 'a' });
+    sim.advance(60_000);
+    const id = sim.deploy('db', DATA, { on: 'b' });
+    sim.deploy('db', DATA);
+    sim.report(sim.running(id)[0] as Task, { state: TaskState.Failed });
+    sim.settle();
+    return id;
+  });
   sim.advance(60_000);
   t.is(sim.describeTasks(db), '1:db:1@b');
 });
 
+test('adoption: a stack is not the creator of a volume that its task has used before the first row', (t) => {
+  const sim = new ReportingCluster();
+  const labels = { [STACK_LABEL]: 'shop' };
+  sim.deploy('db', [mount('old', labels), mount('other', labels)], { labels });
+  sim.commit([{ kind: 'delete', table: 'volume', id: 'old' }]);
+  sim.settle();
+  t.deepEqual([sim.volume('old').createdBy, sim.volume('other').createdBy], [undefined, 'shop']);
+});
+
 test('adoption: two services with one name on different nodes both keep their folders', (t) => {
-  const sim = beforeUpgrade();
-  const [one, two] = [sim.deploy('one', DATA, { on: 'a' }), sim.deploy('two', DATA, { on: 'b' })];
+  const sim = new ReportingCluster();
+  const [one, two] = sim.withoutRecords(
+    'data',
+    () => [sim.deploy('one', DATA, { on: 'a' }), sim.deploy('two', DATA, { on: 'b' })] as const,
+  );
   const before = [one, two].map((id) => sim.running(id));
-  upgrade(sim);
+  sim.settle();
   t.deepEqual(
     [one, two].map((id) => sim.running(id)),
     before,
   );
   t.is(sim.volume('data').users.filter(({ isBound }) => isBound).length, 1);
-});
-
-test('adoption: a node of an old release reports nothing, so its volume counts as found once a task has run', (t) => {
-  const sim = new ReportingCluster();
-  sim.release('a', '0.3.0');
-  sim.deploy('db', DATA);
-  t.like(sim.volume('data').data, { nodeId: 'a', state: 'found' });
 });
 
 test('adoption: a single folder is used; among several the task waits until a constraint or a removal decides', (t) => {

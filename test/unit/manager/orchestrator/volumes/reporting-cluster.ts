@@ -89,6 +89,14 @@ export class ReportingCluster extends SimulatedCluster {
     this.node(name, isManager ? { role: 'manager' } : {}, { description: { ...description, engine } });
   }
 
+  /** Leaves a volume as in the state of release 0.3.0: `act` runs while no task follows it, and then it has no row. */
+  withoutRecords<Result>(name: string, act: () => Result): Result {
+    this.folder(name, 'c', { labels: { 'shoal.volume.follow': 'false' } });
+    const result = act();
+    this.commit([{ kind: 'delete', table: 'volume', id: name }]);
+    return result;
+  }
+
   /** Ends the running task of a service with an error, and waits for its restart. */
   crash(id: ServiceId): void {
     this.report(this.running(id)[0] as Task, { state: TaskState.Failed });

@@ -60,23 +60,18 @@ test('sharing: a move goes to a node with room for all replicas', (t) => {
   t.is(nodesOf(sim, web), 'ccc');
 });
 
-for (const [release, runningMin] of [
-  ['0.5.0', 2],
-  ['0.4.0', 0],
-] as const)
-  test(`sharing: a start-first update of all replicas keeps ${runningMin} running on a node of ${release}`, (t) => {
-    const sim = new OperatedCluster();
-    sim.release('a', release);
-    const update = { order: 'start-first', parallelism: 0 } as const;
-    const web = sim.deploy('web', DATA, { ...SHARED, ...replicas(2), update, on: 'a' });
-    let least = 2;
-    sim.invariant = () => {
-      least = Math.min(least, sim.running(web).length);
-    };
-    sim.image(web, 'web:2');
-    sim.advance(60_000);
-    t.deepEqual([sim.describeTasks(web), least], ['1:web:2@a 2:web:2@a', runningMin]);
-  });
+test('sharing: a start-first update of all replicas keeps them running', (t) => {
+  const sim = new OperatedCluster();
+  const update = { order: 'start-first', parallelism: 0 } as const;
+  const web = sim.deploy('web', DATA, { ...SHARED, ...replicas(2), update, on: 'a' });
+  let least = 2;
+  sim.invariant = () => {
+    least = Math.min(least, sim.running(web).length);
+  };
+  sim.image(web, 'web:2');
+  sim.advance(60_000);
+  t.deepEqual([sim.describeTasks(web), least], ['1:web:2@a 2:web:2@a', 2]);
+});
 
 test('sharing: a service with max_replicas_per_node keeps a folder on each node', (t) => {
   const sim = new OperatedCluster();

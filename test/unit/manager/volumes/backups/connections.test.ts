@@ -88,18 +88,12 @@ test('connections: those of a lost node go to others', async (t) => {
   t.is(lab.counts.ended, 1);
 });
 
-test('connections: without a leader one run goes on at a time, and with older managers all', async (t) => {
-  for (const [code, peak] of [
-    ['UNAVAILABLE', 1],
-    ['NOT_IMPLEMENTED', 3],
-    ['NOT_FOUND', 3],
-  ] as const) {
-    await using lab = new Lab();
-    lab.failures.set('w1', code);
-    lab.start(lab.node('w1'), { count: 3 });
-    await lab.clock.advance(2 * MINUTE_MS);
-    t.deepEqual(lab.counts, { open: 0, peak, ended: 3 });
-  }
+test('connections: without a leader one run goes on at a time', async (t) => {
+  await using lab = new Lab();
+  lab.failures.set('w1', 'UNAVAILABLE');
+  lab.start(lab.node('w1'), { count: 3 });
+  await lab.clock.advance(2 * MINUTE_MS);
+  t.deepEqual(lab.counts, { open: 0, peak: 1, ended: 3 });
 });
 
 test('connections: a restore that waits for one does not time out', async (t) => {

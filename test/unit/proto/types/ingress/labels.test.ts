@@ -1,5 +1,4 @@
 import test from 'ava';
-import { serviceSpec } from '#proto/convert/service.ts';
 import { invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
@@ -190,16 +189,6 @@ test('routesOf: a route is left out if another route of its host is invalid, who
     invalidRoutesOf(given).map(({ name }) => name),
     ['admin', ''],
   );
-});
-
-test('a spec with a route needs release 0.4.0', (t) => {
-  const need = serviceSpec.needOf?.({
-    ...spec({}),
-    name: 'web',
-    mode: { kind: 'global' },
-    task: { container: { image: 'web' } },
-  });
-  t.deepEqual(need, { release: '0.4.0', what: 'HTTP routes' });
 });
 
 test('swarm: the selector of nodes and name servers', (t) => {

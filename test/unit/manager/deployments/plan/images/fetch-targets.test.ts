@@ -44,9 +44,8 @@ test('a changed constraint: the image goes to the new node only', async (t) => {
   t.deepEqual(await targetsOf(cluster, specOf('a', '', { task })), ['a:2@n2']);
 });
 
-test('a global service: its image goes to all nodes, except those that are down or of release 0.3.0', async (t) => {
+test('a global service: its image goes to all nodes, except those that are down', async (t) => {
   const cluster = clusterOf(3);
-  cluster.commit([putNode('old', '0.3.0')]);
   cluster.nodeState('n1', 'down');
   t.deepEqual(await targetsOf(cluster, specOf('a', 'a:1', { mode: { kind: 'global' } })), [
     'a:1@n0',

@@ -143,18 +143,6 @@ test('load: other tasks of the volume wait, unless the loading one depends on th
   t.deepEqual(cluster.volume('data').operation?.load, { taskId: ids[1], admitted: ids.toSorted() });
 });
 
-test('load: a node of 0.5.0 gets no such step, because it runs the command by itself', (t) => {
-  const cluster = new OperatedCluster();
-  cluster.database(['data'], DUMP);
-  cluster.release('a', '0.5.0');
-  restore(cluster, { volume: 'data' });
-  cluster.answer('data', { backup });
-  t.like(cluster.volume('data'), {
-    operation: undefined,
-    data: { stamp: { generation: 2 }, pendingLoad: undefined },
-  });
-});
-
 test('restore: the volumes of a task can go to another node together, and not alone', (t) => {
   const cluster = new OperatedCluster();
   cluster.database(['data', 'wal'], REPOSITORY);

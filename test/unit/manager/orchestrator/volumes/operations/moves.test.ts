@@ -255,10 +255,6 @@ test('move: a refusal names the cause and the remedy', (t) => {
   refuses('a', /its data is on node a already/);
   cluster.template(db, { placement: { constraints: ['node.hostname!=b'] } });
   refuses('b', /node b cannot run db: .*constraints/);
-  cluster.release('c', '0.3.0');
-  refuses('c', /node c runs Shoal 0.3.0: upgrade c/);
-  refuses(undefined, /no other node fits, and node c runs Shoal 0.3.0/);
-  cluster.release('c', '0.4.0');
   cluster.drain('c');
   refuses('c', /node c is drained: .*--availability active c/);
   cluster.lose('b');
@@ -310,11 +306,11 @@ test('drain: a replica that has crashed earlier counts as down while it starts o
 
 test('drain: the data does not replace the folder that another service has had since before the upgrade', async (t) => {
   const cluster = new OperatedCluster();
-  cluster.release('c', '0.3.0', true);
-  cluster.database();
-  cluster.advance(MINUTE_MS);
-  cluster.deploy('other', [mount('data')], { on: 'b' });
-  cluster.release('c', '0.4.0');
+  cluster.withoutRecords('data', () => {
+    cluster.database();
+    cluster.advance(MINUTE_MS);
+    cluster.deploy('other', [mount('data')], { on: 'b' });
+  });
   cluster.deploy('busy', [], { on: 'c', mode: { kind: 'replicated', replicas: 3 } });
   const [shown] = await volumeViews(cluster.view, [cluster.volume('data')], cluster.nowMs);
   t.like(shown?.Users, [{ Service: 'db', Warning: undefined }, { Service: 'other' }]);
