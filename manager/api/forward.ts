@@ -1,11 +1,10 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, FAILURES, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, FAILURES, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { auditFacts } from '#proto/convert/access/audit.ts';
 import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { HttpCall, HttpReply } from '#proto/gen/shoal.ts';
-import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { readAll, readJson } from '#proto/http/body.ts';
 import { answerCall, streamOf } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
@@ -73,7 +72,6 @@ async function callLeader(
   if ((leaderless?.()?.forMs ?? 0) > LEADER_WAIT_MS) throw noLeaderError();
   const untilMs = clock.monotonicMs() + LEADER_WAIT_MS;
   const wake = new WakeSignal();
-  const service = call.caller?.rights?.isAdministrator ? 'Control' : 'MemberControl';
   using stack = new DisposableStack();
   stack.defer(consensus.onLeadership(() => wake.up()));
   while (clock.monotonicMs() < untilMs) {
@@ -81,7 +79,7 @@ async function callLeader(
     if (leading) return 'local';
     // Do not call a leader that is out of contact: a request that it may have received cannot be retried on the next.
     const client =
-      leader && !isOutOfContact ? dialer.client(service, leader.controlAddr, 'manager') : undefined;
+      leader && !isOutOfContact ? dialer.client('Control', leader.controlAddr, 'manager') : undefined;
     try {
       if (client) return await client.call(call, { signal, timeoutMs: CALL_TIMEOUT_MS });
     } catch (error) {
@@ -130,7 +128,8 @@ export function controlService(
   return {
     async call(call, { signal, peer }) {
       requireLeadership();
-      const caller = call.caller ? callerConverter.fromWire(call.caller) : ADMINISTRATOR;
+      if (!call.caller) throw invalid('a forwarded request must name its caller');
+      const caller = callerConverter.fromWire(call.caller);
       // An empty body is not on the wire. The decoded message inherits a default, which a spread would drop.
       const body = Buffer.from(call.body);
       const facts: AuditFacts = {};

@@ -13,7 +13,7 @@ export interface BackupView {
   readonly Generation: number;
   /** Absent if restic before 0.17 has written the backup. */
   readonly SizeBytes?: number;
-  /** The files were read while tasks wrote to them. Backups of Shoal 0.4.0 do not tell. */
+  /** The files were read while tasks wrote to them. Absent also if the backup does not tell. */
   readonly Live?: boolean;
   /** An earlier volume had the same name and was removed. */
   readonly Origin: 'this volume' | 'earlier volume' | 'other cluster';

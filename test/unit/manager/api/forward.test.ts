@@ -2,13 +2,14 @@ import test from 'ava';
 import { controlService } from '#manager/api/forward.ts';
 import type { Leadership } from '#manager/consensus/consensus.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { HttpCall } from '#proto/gen/shoal.ts';
+import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
 import { callerOf, callRoutes, recordingCheck } from '#test/support/routes.ts';
 import { placeTask, taskStatusIs } from '#test/support/store-changes.ts';
 import { ApiLab, node, SELF, web } from './lab.ts';
@@ -212,7 +213,8 @@ test('forwarded request: is not forwarded again', async (t) => {
 
 test('forwarded request: an empty body is refused as invalid JSON', async (t) => {
   await using lab = await ApiLab.open();
-  const call = decode('HttpCall', encode('HttpCall', { method: 'POST', target: '/services/create' }));
+  const sent = { method: 'POST', target: '/services/create', caller: callerConverter.toWire(ADMINISTRATOR) };
+  const call = decode('HttpCall', encode('HttpCall', sent));
   const info = { peerAddr: 'x', signal: new AbortController().signal };
   t.like(await controlService(lab.manager, lab.api).call(call, info), { status: 400 });
 });
@@ -269,10 +271,10 @@ test('reads: every manager answers them itself', async (t) => {
 });
 
 /** A manager whose service `web` has just started its task. */
-async function withStartedTask(release: string, dialer = dialerTo({})): Promise<ApiLab> {
+async function withStartedTask(dialer = dialerTo({})): Promise<ApiLab> {
   const lab = await ApiLab.open({ dialer });
   const service = await lab.create(web());
-  await lab.write(node(SELF, { role: 'manager', engineVersion: engineVersionOf(release) }));
+  await lab.write(node(SELF, { role: 'manager' }));
   const id = await placeTask(lab.opened, { service, slot: 1, node: SELF });
   await lab.write(taskStatusIs(id, TaskState.Running, { atMs: lab.opened.clock.wallMs() }));
   return lab;
@@ -283,8 +285,8 @@ const WATCHED = { status: 200, body: { Ready: 1, Result: undefined } };
 const SUCCEEDED = { status: 200, body: { Result: 'succeeded' } };
 
 test('follower: its clock does not shorten the watch of a new task', async (t) => {
-  await using leader = await withStartedTask('0.6.0');
-  await using lab = await withStartedTask('0.6.0', dialerTo({ 'leader:2377': leader }));
+  await using leader = await withStartedTask();
+  await using lab = await withStartedTask(dialerTo({ 'leader:2377': leader }));
   lab.opened.log.loseLeadership(LEADER);
   await lab.opened.clock.advance(30_000);
   t.like(await lab.get(ROLLOUT), WATCHED);
@@ -292,17 +294,15 @@ test('follower: its clock does not shorten the watch of a new task', async (t) =
   t.like(await lab.get(ROLLOUT), SUCCEEDED);
 });
 
-test('follower: judges a rollout itself for a stale read, or if a manager lacks the route', async (t) => {
-  for (const [release, query] of Object.entries({ '0.6.0': '?stale=1', '0.4.0': '' })) {
-    await using lab = await withStartedTask(release);
-    lab.opened.log.loseLeadership(LEADER);
-    Object.assign(lab.opened.store, { readBarrier: async () => undefined });
-    t.like(await lab.get(`${ROLLOUT}${query}`), WATCHED, release);
-  }
+test('follower: judges a rollout itself for a stale read', async (t) => {
+  await using lab = await withStartedTask();
+  lab.opened.log.loseLeadership(LEADER);
+  Object.assign(lab.opened.store, { readBarrier: async () => undefined });
+  t.like(await lab.get(`${ROLLOUT}?stale=1`), WATCHED);
 });
 
 test('new leader: watches a task itself before it reports a success', async (t) => {
-  await using lab = await withStartedTask('0.6.0');
+  await using lab = await withStartedTask();
   await lab.opened.clock.advance(30_000);
   for (const query of ['', '?since=2000-01-01T00:00:00Z']) {
     Object.assign(lab.manager, { leaderForMs: () => 4_999 });
