@@ -150,7 +150,7 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
  */
 export type NoticeLevel = 'broken' | 'warning' | 'note' | 'detail';
 
-/** A message about a stack that does not keep it from being deployed. */
+/** The level of one of the texts in `Warnings`. */
 export interface Notice {
   readonly Level: NoticeLevel;
   readonly Text: string;

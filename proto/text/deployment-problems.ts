@@ -1,4 +1,4 @@
-import type { Notice, StackProblem } from '../api/stacks.ts';
+import type { NoticeLevel, StackProblem } from '../api/stacks.ts';
 import { ShoalError } from '../base/errors.ts';
 import { shortName } from '../types/stacks.ts';
 
@@ -8,28 +8,70 @@ export interface Place {
   readonly key?: string | undefined;
 }
 
-export function problemAt(stack: string, { service, key }: Place, message: string): StackProblem {
+export function problemAt(stack: string | undefined, { service, key }: Place, message: string): StackProblem {
   return {
-    ...(service !== undefined && { Service: shortName(stack, service) }),
-    ...(key !== undefined && { Key: key }),
+    ...(service !== undefined && { Service: stack === undefined ? service : shortName(stack, service) }),
+    ...(key && { Key: key }),
     Message: message,
   };
 }
 
-/** Collects the problems and warnings of one stack, so that a user learns of all at once. */
-export class Findings {
-  readonly problems: StackProblem[] = [];
-  readonly warnings: string[] = [];
-  /** Messages with a level of their own. */
-  readonly notices: Notice[] = [];
-  readonly #stack: string;
+/** A message about a stack that does not keep it from being deployed. */
+export interface StackWarning extends StackProblem {
+  readonly Level: NoticeLevel;
+}
 
-  constructor(stack: string) {
+export function asWarning(Message: string): StackWarning {
+  return { Level: 'warning', Message };
+}
+
+export function asNote(Message: string): StackWarning {
+  return { Level: 'note', Message };
+}
+
+/** Takes the problems and warnings of one service, or of the top level. `key` is empty if a message is about no key. */
+export interface Report {
+  readonly refuse: (key: string, message: string) => void;
+  readonly warn: (key: string, message: string, level?: NoticeLevel) => void;
+}
+
+/** Collects the problems and warnings of one stack, each once, so that a user learns of all at once. */
+export class Findings {
+  readonly #problems = new Map<string, StackProblem>();
+  readonly #warnings = new Map<string, StackWarning>();
+  readonly #stack: string | undefined;
+
+  /** Without `stack`, places name their services as the Compose file does. */
+  constructor(stack?: string) {
     this.#stack = stack;
   }
 
+  get problems(): readonly StackProblem[] {
+    return [...this.#problems.values()];
+  }
+
+  get warnings(): readonly StackWarning[] {
+    return [...this.#warnings.values()];
+  }
+
+  /** Adds a reason to refuse the stack. */
   add(place: Place, message: string): void {
-    this.problems.push(problemAt(this.#stack, place, message));
+    this.#problems.set(
+      JSON.stringify([place.service, place.key, message]),
+      problemAt(this.#stack, place, message),
+    );
+  }
+
+  warn(place: Place, message: string, Level: NoticeLevel = 'warning'): void {
+    const warning = { ...problemAt(this.#stack, place, message), Level };
+    this.#warnings.set(JSON.stringify(warning), warning);
+  }
+
+  reportFor(service?: string): Report {
+    return {
+      refuse: (key, message) => this.add({ service, key }, message),
+      warn: (key, message, level) => this.warn({ service, key }, message, level),
+    };
   }
 
   /** Returns the result of `step`. If it throws a ShoalError, adds that as a problem and returns undefined. */

@@ -1,7 +1,8 @@
 import { isJsonObject } from '#proto/base/json.ts';
+import type { Findings, Report } from '#proto/text/deployment-problems.ts';
 import { isParent, joinKeys, ruleOf } from './keys.ts';
 import type { ComposeModel } from './model.ts';
-import { type Findings, type Report, servicesOf } from './project.ts';
+import { servicesOf } from './project.ts';
 
 /** A place in the model: its path in the table of keys, and its name for the user. */
 interface Place {

@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { NamedJson, StackJson, StackProblem, UnsetVariableJson } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
+import { asWarning, Findings, type StackWarning } from '#proto/text/deployment-problems.ts';
 import { backgroundServicesOf } from './background/services.ts';
 import { textsBelow } from './background/texts.ts';
 import type { StackBuild } from './builds.ts';
@@ -26,7 +27,7 @@ import { previewVariablesOf } from './preview/hosts.ts';
 import { withPreviewObjects, withPreviewServices } from './preview/model.ts';
 import { previewSecretsOf } from './preview/secrets.ts';
 import { trackedFilter } from './preview/tracked.ts';
-import { Findings, type Project, type StackWarning, serviceNameOf, servicesOf } from './project.ts';
+import { type Project, serviceNameOf, servicesOf } from './project.ts';
 import {
   directoryOf,
   type LoadOpts,
@@ -104,11 +105,9 @@ export async function loadStack(
     decrypted,
     dataOnDisk: dataOnDiskOf(project.paths.values()),
     problems: [...findings.problems, ...translation.problems].map(decrypted.hideInProblem),
-    warnings: [
-      ...warnings.map((Message) => ({ Message })),
-      ...findings.warnings,
-      ...translation.warnings,
-    ].map(decrypted.hideInProblem),
+    warnings: [...warnings.map(asWarning), ...findings.warnings, ...translation.warnings].map(
+      decrypted.hideInProblem,
+    ),
   };
 }
 

@@ -1,4 +1,5 @@
 import type { NamedJson } from '#proto/api/stacks.ts';
+import type { Report } from '#proto/text/deployment-problems.ts';
 import { followsCompose } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
@@ -9,7 +10,6 @@ import { type ComposeNetwork, type ComposeService, entryOf } from './model.ts';
 import {
   objectNameOf,
   type Project,
-  type Report,
   type ServiceContext,
   servicesOf,
   withoutDots,

@@ -1,4 +1,4 @@
-import type { NoticeLevel, StackProblem } from '#proto/api/stacks.ts';
+import type { Report } from '#proto/text/deployment-problems.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { FileFilter } from './checkout/checkout.ts';
@@ -56,45 +56,6 @@ export interface MountJson extends Json {
   readonly Source?: string | undefined;
   readonly Target?: string | undefined;
   readonly ReadOnly?: boolean | undefined;
-}
-
-export interface StackWarning extends StackProblem {
-  /** `warning` if absent. */
-  readonly Level?: NoticeLevel;
-}
-
-/** Takes the problems and warnings of one service, or of the top level. */
-export interface Report {
-  readonly refuse: (key: string, message: string) => void;
-  readonly warn: (key: string, message: string, level?: NoticeLevel) => void;
-}
-
-/** Collects the problems and warnings of a project, each once. */
-export class Findings {
-  readonly #problems = new Map<string, StackProblem>();
-  readonly #warnings = new Map<string, StackWarning>();
-
-  get problems(): StackProblem[] {
-    return [...this.#problems.values()];
-  }
-
-  get warnings(): StackWarning[] {
-    return [...this.#warnings.values()];
-  }
-
-  reportFor(service?: string): Report {
-    const addTo =
-      (found: Map<string, StackWarning>) => (Key: string, Message: string, Level?: NoticeLevel) => {
-        const problem = {
-          ...(service === undefined ? {} : { Service: service }),
-          ...(Key === '' ? {} : { Key }),
-          Message,
-          ...(Level && { Level }),
-        };
-        found.set(JSON.stringify(problem), problem);
-      };
-    return { refuse: addTo(this.#problems), warn: addTo(this.#warnings) };
-  }
 }
 
 /** One service during its translation. */

@@ -1,13 +1,13 @@
 import { posix, relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { LIMITS } from '#proto/base/limits.ts';
+import type { Report } from '#proto/text/deployment-problems.ts';
 import { declaredOriginOf, PLAIN_ORIGIN } from './file-origins.ts';
 import type { Compose as Json } from './json.ts';
 import { type ComposeData, type ComposeDataReference, entryOf } from './model.ts';
 import {
   objectNameOf,
   type Project,
-  type Report,
   type ServiceContext,
   serviceNameOf,
   servicesOf,

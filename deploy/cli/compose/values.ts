@@ -1,6 +1,6 @@
 import { parseByteSize } from '#proto/base/bytes.ts';
 import { NS_PER_MS, parseDuration } from '#proto/base/duration.ts';
-import type { Report } from './project.ts';
+import type { Report } from '#proto/text/deployment-problems.ts';
 
 /*
  * Reads the numbers of a Compose model. Each reader returns undefined for an absent value, and refuses an invalid one.

@@ -103,7 +103,7 @@ async function submit(run: Run, request: DeploymentRequest): Promise<RunOutcome>
   );
   if (!('reply' in sent)) return sent;
   const { Deployment } = sent.reply;
-  run.notices.add(noticesOf(sent.reply).map(run.loaded.decrypted.hideInNotice));
+  run.notices.add(noticesOf(sent.reply).map(run.loaded.decrypted.hideInProblem));
   run.notices.printNotes();
   if (!run.opts.detach) run.notices.repeatBroken();
   if (Deployment !== undefined) return await followDeployment(Deployment, run.opts, run, interrupt.signal);

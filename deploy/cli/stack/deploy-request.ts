@@ -1,5 +1,5 @@
 import type { DeploymentRequest, StackPlanView } from '#proto/api/stacks.ts';
-import { asWarning } from '#proto/text/plans/notices.ts';
+import { asWarning } from '#proto/text/deployment-problems.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { type Preview, previewImagePrefixOf } from '#proto/types/previews.ts';
 import { policiesFor } from './build/pulls.ts';

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { StackPlanView } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { formatProblem } from '#proto/text/deployment-problems.ts';
-import { asWarning, noticeFields } from '#proto/text/plans/notices.ts';
+import { asNote, asWarning } from '#proto/text/deployment-problems.ts';
+import { noticeFields } from '#proto/text/plans/notices.ts';
 import { expiryLine } from '#proto/text/plans/stack-plan-lines.ts';
 import { previewStackOf } from '#proto/types/previews.ts';
 import { type LoadedStack, loadStack } from '../compose/load.ts';
@@ -103,7 +103,7 @@ async function withoutPulledBuilds(run: Run): Promise<Run> {
   const { builds, notices } = await chooseBuilds(loaded, opts, (certain) =>
     trialPlan(run, { ...loaded, builds: certain }),
   );
-  run.notices.add(notices.map(loaded.decrypted.hideInNotice));
+  run.notices.add(notices.map(loaded.decrypted.hideInProblem));
   return { ...run, loaded: { ...loaded, builds } };
 }
 
@@ -161,9 +161,7 @@ function reportOf(
 async function carryOut(run: Run): Promise<RunOutcome> {
   const { loaded, opts, stack } = run;
   const { rebuild = [] } = opts;
-  run.notices.add(
-    loaded.warnings.map((each) => ({ Level: each.Level ?? 'warning', Text: formatProblem(each) })),
-  );
+  run.notices.add(loaded.warnings);
   const { order, problems: buildProblems } = planBuilds(loaded.builds, rebuild);
   const request = { ...(await requestOf(run)), ...(run.baseline && { Baseline: run.baseline }) };
   const known = [...loaded.problems, ...buildProblems];
@@ -198,7 +196,7 @@ async function carryOut(run: Run): Promise<RunOutcome> {
 async function buildSiteOf(run: Run): Promise<BuildSite | undefined> {
   const { loaded, opts, preview, notices } = run;
   if (loaded.builds.length === 0) {
-    if (opts.buildOn !== undefined) notices.add([{ Level: 'note', Text: '--build-on: no service is built' }]);
+    if (opts.buildOn !== undefined) notices.add([asNote('--build-on: no service is built')]);
     return undefined;
   }
   const site = await findBuildSite(run, { buildOn: opts.buildOn, of: preview?.of });

@@ -1,4 +1,5 @@
-import type { Notice, NoticeLevel } from '#proto/api/stacks.ts';
+import type { NoticeLevel } from '#proto/api/stacks.ts';
+import { formatProblem, type StackWarning } from '#proto/text/deployment-problems.ts';
 import type { Terminal } from '../terminal.ts';
 
 interface Terminals {
@@ -6,10 +7,10 @@ interface Terminals {
   readonly errors: Pick<Terminal, 'print'>;
 }
 
-/** Collects the messages of a deployment, each once, and prints them at the place of their level. */
+/** Prints the warnings of a deployment, each once, at the place of their level. */
 export class NoticePrinter {
-  readonly #notices = new Map<string, Notice>();
-  readonly #printed = new Set<Notice>();
+  readonly #notices = new Map<string, StackWarning>();
+  readonly #printed = new Set<StackWarning>();
   readonly #isVerbose: boolean;
   readonly #terminals: Terminals;
 
@@ -18,13 +19,13 @@ export class NoticePrinter {
     this.#terminals = terminals;
   }
 
-  get all(): Notice[] {
+  get all(): StackWarning[] {
     return [...this.#notices.values()];
   }
 
   /** Prints warnings at once, so that a user sees them before a long build. */
-  add(notices: readonly Notice[]): void {
-    for (const notice of notices) if (!this.#notices.has(notice.Text)) this.#notices.set(notice.Text, notice);
+  add(notices: readonly StackWarning[]): void {
+    for (const notice of notices) this.#notices.getOrInsert(formatProblem(notice), notice);
     this.#terminals.errors.print(this.#takeLines('warning', 'Warning: '), 'yellow');
   }
 
@@ -46,6 +47,6 @@ export class NoticePrinter {
   #takeLines(level: NoticeLevel, prefix: string): string[] {
     const due = this.all.filter((notice) => notice.Level === level && !this.#printed.has(notice));
     for (const notice of due) this.#printed.add(notice);
-    return due.map(({ Text }) => `${prefix}${Text.trim()}`);
+    return due.map((each) => `${prefix}${formatProblem(each).trim()}`);
   }
 }

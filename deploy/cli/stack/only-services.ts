@@ -1,4 +1,5 @@
-import type { NamedJson, Notice, StackJson, StackProblem } from '#proto/api/stacks.ts';
+import type { NamedJson, StackJson, StackProblem } from '#proto/api/stacks.ts';
+import { asNote, asWarning, type StackWarning } from '#proto/text/deployment-problems.ts';
 import { ROUTE_PREFIX } from '#proto/types/settings/http-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { fullNamesOf, shortName } from '#proto/types/stacks.ts';
@@ -80,8 +81,8 @@ interface Facts {
 export function judgeDependencies(
   dependencies: readonly Dependency[],
   { stack, deployed, stopped, outdated, unfinished, skipsJobs }: Facts,
-): { problems: StackProblem[]; notices: Notice[] } {
-  const [problems, notices]: [StackProblem[], Notice[]] = [[], []];
+): { problems: StackProblem[]; notices: StackWarning[] } {
+  const [problems, notices]: [StackProblem[], StackWarning[]] = [[], []];
   for (const { name, mustComplete } of dependencies) {
     const short = shortName(stack, name);
     const refuse = (text: string): unknown =>
@@ -102,7 +103,7 @@ export function judgeDependencies(
       const effect = mustComplete
         ? 'has changed or is due, and does not run'
         : 'differs from the files, and stays as it is';
-      notices.push({ Level: 'warning', Text: `the dependency ${short} ${effect}: --only ${short} adds it` });
+      notices.push(asWarning(`the dependency ${short} ${effect}: --only ${short} adds it`));
     }
   }
   return { problems, notices };
@@ -114,16 +115,14 @@ export function notesOnOthers(
   { Services }: StackJson,
   names: readonly string[],
   deployed: readonly string[],
-): Notice[] {
+): StackWarning[] {
   const others = deployed.filter((name) => !names.includes(name)).sort();
   const joiners = Services.filter(
     ({ Name, Labels: labels = {} }) =>
       others.includes(Name) && settingsOf({ labels }).joins?.fullNames.some((host) => names.includes(host)),
   ).map(({ Name }) => Name);
-  const note = (title: string, all: readonly string[]): Notice[] =>
-    all.length === 0
-      ? []
-      : [{ Level: 'note', Text: `${title}: ${all.map((name) => shortName(stack, name)).join(', ')}` }];
+  const note = (title: string, all: readonly string[]): StackWarning[] =>
+    all.length === 0 ? [] : [asNote(`${title}: ${all.map((name) => shortName(stack, name)).join(', ')}`)];
   return [
     ...note('left as they are (--only)', others),
     ...note('restarted with the tasks whose namespaces they share', joiners),

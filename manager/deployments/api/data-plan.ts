@@ -1,4 +1,5 @@
-import type { Notice, StackPlanView } from '#proto/api/stacks.ts';
+import type { StackPlanView } from '#proto/api/stacks.ts';
+import { asNote, asWarning, type StackWarning } from '#proto/text/deployment-problems.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { Mount } from '#proto/types/specs.ts';
 import { lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
@@ -21,17 +22,16 @@ export function backupsOf(
   return { Backups: isIdle ? [] : volumesToBackUp(view, deployment).map(({ id }) => id) };
 }
 
-export function dataNotices(view: StoreView, { writes, deployment }: Outline, isIdle: boolean): Notice[] {
+export function dataNotices(
+  view: StoreView,
+  { writes, deployment }: Outline,
+  isIdle: boolean,
+): StackWarning[] {
   if (isIdle && deployment.spec.backsUp)
-    return [
-      {
-        Level: 'warning',
-        Text: 'nothing is deployed, so no backup is made: "shoal volume backup" makes one',
-      },
-    ];
-  return writes.flatMap(({ before, spec, runsJob }): Notice[] => {
+    return [asWarning('nothing is deployed, so no backup is made: "shoal volume backup" makes one')];
+  return writes.flatMap(({ before, spec, runsJob }): StackWarning[] => {
     const lost = runsJob && before && !changesTasks(before, spec) && lostRunOf(stateOf(view, before));
-    return lost ? [{ Level: 'note', Text: `job ${spec.name} is due again: ${lostRunText(lost)}` }] : [];
+    return lost ? [asNote(`job ${spec.name} is due again: ${lostRunText(lost)}`)] : [];
   });
 }
 

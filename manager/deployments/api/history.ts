@@ -4,6 +4,7 @@ import type { DeploymentView } from '#proto/api/stacks.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { type Handlers, numberQuery } from '../../api/handlers.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
@@ -82,6 +83,6 @@ async function rollBack(
     Services: services,
     Restores: restores,
     ...(deployment !== undefined && { Deployment: deployment }),
-    Warnings: warnings,
+    Warnings: warnings.map(formatProblem),
   });
 }

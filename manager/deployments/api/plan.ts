@@ -1,9 +1,9 @@
 import type { ObjectPlan } from '#proto/api/plans.ts';
-import type { Notice, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
-import { Findings } from '#proto/text/deployment-problems.ts';
-import { asWarning, noticeFields } from '#proto/text/plans/notices.ts';
+import { asNote, asWarning, Findings } from '#proto/text/deployment-problems.ts';
+import { noticeFields } from '#proto/text/plans/notices.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { shortName } from '#proto/types/stacks.ts';
@@ -52,7 +52,7 @@ export async function planStack(
   prepared: PreparedStack,
   signal: AbortSignal,
 ): Promise<StackPlanView> {
-  const { stack, problems = [], warnings = [], notices = [] } = prepared;
+  const { stack, problems = [], warnings = [] } = prepared;
   const { nowMs } = copy;
   const before = copy.view();
   const outline = outlineOf(copy, prepared);
@@ -88,20 +88,15 @@ export async function planStack(
     ...(Places.length > 0 && { Places }),
     Dangers: allDangersOf(before, copy.view(), prepared, outline),
     ...noticeFields([
-      ...notices,
+      ...warnings,
       ...dataNotices(before, outline, isIdle),
-      ...[
-        ...warnings,
-        ...warningsOf(before, outline, nowMs),
-        ...clashWarnings(before, outline),
-        ...broken,
-      ].map(asWarning),
+      ...[...warningsOf(before, outline, nowMs), ...clashWarnings(before, outline), ...broken].map(asWarning),
       ...[
         ...repeatNotes(copy.view(), outline),
         ...unwritten,
         ...waitsOf(before, outline),
         ...stepNotes(before, outline, nowMs),
-      ].map((Text): Notice => ({ Level: 'note', Text })),
+      ].map(asNote),
     ]),
     Unchanged: isIdle,
     ...expiryOf(prepared),
@@ -225,7 +220,11 @@ function servicesMovingWith(before: StoreView, after: StoreView, ids: readonly S
 }
 
 /** During an upgrade, nodes of an older release may be unable to read the deployment or one of its services. */
-function releaseProblems(view: StoreView, { deployment, writes }: Outline, atMs: number): StackProblem[] {
+function releaseProblems(
+  view: StoreView,
+  { deployment, writes }: Outline,
+  atMs: number,
+): readonly StackProblem[] {
   const findings = new Findings(deployment.stack);
   findings.attempt({}, () =>
     refuseUnreadable({ changes: [{ kind: 'putDeployment', deployment }], atMs }, view),

@@ -1,4 +1,5 @@
 import type { SurveyReply, SurveyRequest } from '#proto/api/node.ts';
+import { asWarning } from '#proto/text/deployment-problems.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { nodeFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
 import { type NodeCallModules, nameOf } from '../../api/node-call.ts';
@@ -47,7 +48,7 @@ export async function withSurvey(
       ...silenceWarnings(
         asked.filter((_node, at) => answers[at] === undefined),
         isAboutData,
-      ),
+      ).map(asWarning),
     ],
   };
 }

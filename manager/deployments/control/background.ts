@@ -1,4 +1,3 @@
-import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { changesTasks, isUnchanged } from '../plan/wanted-spec.ts';
 import type { StackRequest } from './request.ts';
@@ -12,7 +11,7 @@ const STOPS_FIRST =
  * until its next change, so that unchanged files deploy nothing.
  */
 export function withBackgroundOrder(
-  { view, findings, stack }: StackDraft,
+  { view, findings }: StackDraft,
   { background }: StackRequest,
   spec: ServiceSpec,
 ): ServiceSpec {
@@ -20,11 +19,7 @@ export function withBackgroundOrder(
   if (update?.order !== 'start-first' || !background?.includes(name)) return spec;
   const running = view.services.byName(name);
   if (running && isUnchanged(running, spec)) return spec;
-  if (running && changesTasks(running, spec))
-    findings.notices.push({
-      Level: 'note',
-      Text: formatProblem(problemAt(stack, { service: name }, STOPS_FIRST)),
-    });
+  if (running && changesTasks(running, spec)) findings.warn({ service: name }, STOPS_FIRST, 'note');
   const order = 'stop-first';
   return { ...spec, update: { ...update, order }, ...(rollback && { rollback: { ...rollback, order } }) };
 }

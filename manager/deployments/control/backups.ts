@@ -43,6 +43,5 @@ function checkRepositories({ view, stack, findings }: StackDraft, spec: Deployme
   const unfollowed = services.flatMap(({ id }) => view.volumes.byService(id)).filter(({ data }) => !data);
   const volumes = [...all.filter((volume) => !saved.includes(volume)), ...unfollowed];
   const left = new Set([...volumes.map(({ id }) => `volume ${id}`), ...unsavedHostFolders(services)]);
-  if (left.size > 0)
-    findings.warnings.push(`the backup before the deployment leaves out ${[...left].join(', ')}`);
+  if (left.size > 0) findings.warn({}, `the backup before the deployment leaves out ${[...left].join(', ')}`);
 }

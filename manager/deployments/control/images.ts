@@ -48,7 +48,7 @@ export async function withPinnedImages(
       const change = { ...found, before, nodes: view.nodes.all() };
       const { task, warnings } = await withCheckedContent(change, { ...modules, ...pin, signal });
       if (!kept && task.pinned && warnings.length === 0) checks.record(task.pinned, nowMs);
-      findings.warnings.push(...warnings);
+      for (const text of warnings) findings.warn({}, text);
       return { spec: { ...spec, task } };
     } catch (error) {
       signal.throwIfAborted();

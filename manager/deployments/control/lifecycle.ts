@@ -1,4 +1,3 @@
-import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
 import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -17,7 +16,7 @@ const NO_LONGER_RESTARTED =
 
 /** Marks a service without `restart`, whose exit with 0 is final, as with Compose. */
 export function withRunOnce(
-  { view, findings, stack }: StackDraft,
+  { view, findings }: StackDraft,
   request: StackRequest,
   spec: ServiceSpec,
 ): ServiceSpec {
@@ -25,9 +24,7 @@ export function withRunOnce(
   if (!request.mayEnd?.includes(spec.name) || isServer(spec)) return spec;
   const running = view.services.byName(spec.name);
   if (running !== undefined && !mayEnd(running.spec) && !hasFinished(stateOf(view, running)))
-    findings.warnings.push(
-      formatProblem(problemAt(stack, { service: spec.name, key: 'restart' }, NO_LONGER_RESTARTED)),
-    );
+    findings.warn({ service: spec.name, key: 'restart' }, NO_LONGER_RESTARTED);
   return { ...spec, labels: { ...spec.labels, [SERVICE_SETTINGS.runsOnce.label]: 'true' } };
 }
 
@@ -46,7 +43,7 @@ export function withEquivalentRestart(spec: ServiceSpec, { task: { restart } }: 
  * Keeps the timing of a health check during a first start, if nothing else would replace the task. More retries are what a user
  * tries first when an import was too slow, and a new task would cut that import short.
  */
-export function withFirstStartSpared({ view, findings, stack }: StackDraft, spec: ServiceSpec): ServiceSpec {
+export function withFirstStartSpared({ view, findings }: StackDraft, spec: ServiceSpec): ServiceSpec {
   const service = view.services.byName(spec.name);
   if (service === undefined || !hostsFirstStart(view, service) || !changesTasks(service, spec)) return spec;
   const { healthcheck: wanted, ...container } = spec.task.container;
@@ -61,6 +58,6 @@ export function withFirstStartSpared({ view, findings, stack }: StackDraft, spec
   if (changesTasks(service, kept)) return spec;
   const text =
     'the service keeps the timing of its health check for now, because a new task would cut its first start short. Deploy again when it is healthy';
-  findings.warnings.push(formatProblem(problemAt(stack, { service: spec.name, key: 'healthcheck' }, text)));
+  findings.warn({ service: spec.name, key: 'healthcheck' }, text);
   return kept;
 }

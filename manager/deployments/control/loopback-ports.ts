@@ -1,3 +1,4 @@
+import { asWarning } from '#proto/text/deployment-problems.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { bindingOf, formatLoopbackPorts, type LoopbackPort } from '#proto/types/settings/loopback-ports.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -36,7 +37,11 @@ export function withAllowedLoopbackPorts(
     });
     return kept.length === loopbackPorts.length ? spec : withLoopbackPorts(spec, kept);
   });
-  return { ...request, services, warnings: [...request.warnings, ...warnings.slice(0, PORTS_NAMED_MAX)] };
+  return {
+    ...request,
+    services,
+    warnings: [...request.warnings, ...warnings.slice(0, PORTS_NAMED_MAX).map(asWarning)],
+  };
 }
 
 function withLoopbackPorts(spec: ServiceSpec, ports: readonly LoopbackPort[]): ServiceSpec {

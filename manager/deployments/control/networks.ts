@@ -43,7 +43,8 @@ function checkExisting({ stack, findings }: StackDraft, { spec: stored }: Networ
       `network ${name} exists with other settings (${changed.join(', ')}), which cannot change: give it another name in the file, and its services move to a new network`,
     );
   if (Object.entries(spec.labels ?? {}).some(([label, value]) => stored.labels?.[label] !== value))
-    findings.warnings.push(
+    findings.warn(
+      {},
       `network ${name} keeps its labels, which cannot change: to apply others, give it another name`,
     );
 }

@@ -28,5 +28,5 @@ export function warnOfNewerFiles(
       const name = shortName(stack, last.service.spec.name);
       return `${folder} keeps the files that were deployed with ${name}, which differ from these: to replace them, deploy ${name} too`;
     });
-  findings.warnings.push(...new Set(texts));
+  for (const text of texts) findings.warn({}, text);
 }

@@ -1,5 +1,5 @@
-import type { Notice, StackProblem } from '#proto/api/stacks.ts';
-import { Findings } from '#proto/text/deployment-problems.ts';
+import type { StackProblem } from '#proto/api/stacks.ts';
+import { asWarning, Findings, type StackWarning } from '#proto/text/deployment-problems.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -45,8 +45,7 @@ export interface PreparedStack {
   /** The networks, secrets and configs to write with the deployment, and the stack's row. */
   readonly changes: readonly Change[];
   readonly problems?: readonly StackProblem[];
-  readonly warnings?: readonly string[];
-  readonly notices?: readonly Notice[];
+  readonly warnings?: readonly StackWarning[];
   /** Losses of data that the specs alone do not show. */
   readonly dangers?: readonly StackProblem[];
 }
@@ -102,7 +101,6 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
     changes: draft.changes,
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],
-    notices: findings.notices,
     dangers,
   };
 }
@@ -183,7 +181,7 @@ function checkPorts(
     record(spec);
   }
   const warnings = loopbackWarnings(book, specs, [...staying.map(({ spec }) => spec), ...specs]);
-  findings.notices.push(...warnings.slice(0, PORTS_NAMED_MAX));
+  for (const { Message, Level } of warnings.slice(0, PORTS_NAMED_MAX)) findings.warn({}, Message, Level);
 }
 
 /** Loopback ports are never refused: services may have the same one on different nodes, and each node decides. */
@@ -191,29 +189,28 @@ function loopbackWarnings(
   book: PortBook,
   specs: readonly ServiceSpec[],
   all: readonly ServiceSpec[],
-): Notice[] {
+): StackWarning[] {
   const claims = all.flatMap((spec) =>
     (settingsOf(spec).loopbackPorts ?? []).map((port) => ({ spec, port })),
   );
   const byBinding = Map.groupBy(claims, ({ port }) => bindingOf(port));
-  const warningsOf = (spec: ServiceSpec, port: LoopbackPort): Notice[] => {
+  const warningsOf = (spec: ServiceSpec, port: LoopbackPort): StackWarning[] => {
     const subject = `service ${spec.name}: ${bindingOf(port)}`;
     const holder = book.holderAgainst({ ...port, publishMode: 'host' }, port.publishedPort)?.service.spec;
     if (holder !== undefined)
       return [
         {
           Level: 'broken',
-          Text: `${subject} is not published, because service ${holder.name} has that port on all addresses: choose another port`,
+          Message: `${subject} is not published, because service ${holder.name} has that port on all addresses: choose another port`,
         },
       ];
     const other = byBinding.get(bindingOf(port))?.find((claim) => claim.spec !== spec)?.spec;
     return other === undefined
       ? []
       : [
-          {
-            Level: 'warning',
-            Text: `${subject} is also a port of service ${other.name}, so each gets it only on the nodes of its own tasks, and the older one where both run`,
-          },
+          asWarning(
+            `${subject} is also a port of service ${other.name}, so each gets it only on the nodes of its own tasks, and the older one where both run`,
+          ),
         ];
   };
   return claims.flatMap(({ spec, port }) => (specs.includes(spec) ? warningsOf(spec, port) : []));

@@ -1,4 +1,5 @@
 import type { PullPolicyJson, StackBaseline, StackProblem } from '#proto/api/stacks.ts';
+import type { StackWarning } from '#proto/text/deployment-problems.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import type { LabelMap, NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
@@ -55,7 +56,7 @@ export interface StackRequest {
   readonly survey?: Survey;
   /** What earlier steps have found. */
   readonly problems: readonly StackProblem[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly StackWarning[];
 }
 
 /** A variable that the client has replaced by empty text. */

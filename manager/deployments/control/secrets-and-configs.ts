@@ -46,8 +46,9 @@ export function prepareVersions(
     if (id !== undefined) used.set(spec.name, id);
     if (rotation === undefined) continue;
     replaced.push(rotation.replaced.id);
-    draft.findings.warnings.push(
-      `${key}: the ${kind} keeps its rotated value, because the files still have an earlier one. Put the new value there, or roll back with "shoal ${kind} rotate ${spec.name} FILE"`,
+    draft.findings.warn(
+      { key },
+      `the ${kind} keeps its rotated value, because the files still have an earlier one. Put the new value there, or roll back with "shoal ${kind} rotate ${spec.name} FILE"`,
     );
   }
   return { used, ids: [...replaced, ...used.values()] };

@@ -138,9 +138,10 @@ export function warnOfJoiners({ view, findings, stack }: StackDraft, specs: read
     for (const [name] of [...hosts].filter(([, names]) => names.includes(host))) {
       replaced.add(name);
       const again = changing.has(name) ? ', and once more for their own change' : '';
-      findings.notices.push({
-        Level: 'note',
-        Text: `service ${shortName(stack, name)}: its tasks are replaced with that of ${shortName(stack, host)}, whose namespaces they share${again}`,
-      });
+      findings.warn(
+        { service: name },
+        `its tasks are replaced with that of ${shortName(stack, host)}, whose namespaces they share${again}`,
+        'note',
+      );
     }
 }

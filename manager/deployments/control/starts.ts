@@ -1,5 +1,5 @@
 import type { NoticeLevel, StackProblem } from '#proto/api/stacks.ts';
-import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
+import { problemAt } from '#proto/text/deployment-problems.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
@@ -46,10 +46,8 @@ export function prepareStarts(
     const kept = running && asRunning(request, withoutNewOrigins(wanted, running), running, paths);
     const outcome = { request, running, paths, spec: kept ?? withLastingVolumes(request, wanted, paths) };
     const at = (key: string) => (message: string) => problemAt(stack, { service: wanted.name, key }, message);
-    const tell = (Level: NoticeLevel, key: string, messages: readonly string[]): void => {
-      const texts = messages.map(at(key)).map(formatProblem);
-      if (Level === 'warning') findings.warnings.push(...texts);
-      else findings.notices.push(...texts.map((Text) => ({ Level, Text })));
+    const tell = (level: NoticeLevel, key: string, messages: readonly string[]): void => {
+      for (const text of messages) findings.warn({ service: wanted.name, key }, text, level);
     };
     if (kept) tell('warning', 'volumes', notesOfKept(outcome));
     else for (const [level, messages] of notesOfChanged(outcome)) tell(level, 'volumes', messages);

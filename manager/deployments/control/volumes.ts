@@ -69,6 +69,6 @@ function whyForeign({ view, stack, findings }: StackDraft, name: string, owners:
     return `volume ${name} belongs to stack ${owner}: to share it, declare it with "external: true"; or choose another name`;
   const former = ownerOf(view.volumes.get(name) ?? {});
   if (former !== undefined && former !== stack && hasVolume(view, name))
-    findings.warnings.push(`volume ${name} has data that stack ${former} has left`);
+    findings.warn({}, `volume ${name} has data that stack ${former} has left`);
   return undefined;
 }

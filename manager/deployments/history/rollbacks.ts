@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { asWarning, type StackWarning } from '#proto/text/deployment-problems.ts';
 import { type DeploymentSpec, OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import { deriveId, newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -31,7 +32,7 @@ type StackRollbacksModules = Pick<ServicesModules, 'store' | 'mutex' | 'clock' |
 /** A rollback that is not stored yet. */
 interface PreparedRollback extends PreparedStack {
   readonly restores: number;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly StackWarning[];
   /** The versions of the objects that the restored specs use. */
   readonly expects: readonly Expectation[];
 }
@@ -73,7 +74,7 @@ export class StackRollbacks {
     const expects = checkRestorable(store.draft(), prepared, nowMs).filter(({ table, id }) =>
       view[`${table}s`].get(id as never),
     );
-    return { ...prepared, expects, warnings: warningsOf(view, prepared) };
+    return { ...prepared, expects, warnings: warningsOf(view, prepared).map(asWarning) };
   }
 
   /**

@@ -1,24 +1,23 @@
-import type { Notice, NoticeLevel, StackPlanView } from '../../api/stacks.ts';
+import type { NoticeLevel, StackPlanView } from '../../api/stacks.ts';
+import { formatProblem, type StackWarning } from '../deployment-problems.ts';
+
+/* Converts warnings to and from the fields of replies and of `--json`. */
 
 type NoticeFields = Pick<StackPlanView, 'Warnings' | 'Notices'>;
 
 const LEVELS: readonly NoticeLevel[] = ['broken', 'warning', 'note', 'detail'];
 
-export function asWarning(Text: string): Notice {
-  return { Level: 'warning', Text };
+/** Returns the fields of a reply: each text once in `Warnings`, and in `Notices` the levels other than `warning`. */
+export function noticeFields(warnings: readonly StackWarning[]): NoticeFields {
+  const levels = new Map(warnings.map((each) => [formatProblem(each), each.Level]));
+  const Notices = [...levels].flatMap(([Text, Level]) => (Level === 'warning' ? [] : { Level, Text }));
+  return { Warnings: [...levels.keys()], ...(Notices.length > 0 && { Notices }) };
 }
 
-/** Returns the fields of a reply. `Warnings` has the texts of all levels, because clients of release 0.5.0 read nothing else. */
-export function noticeFields(notices: readonly Notice[]): NoticeFields {
-  const distinct = [...new Map(notices.map((notice) => [notice.Text, notice])).values()];
-  const Notices = distinct.filter(({ Level }) => Level !== 'warning');
-  return { Warnings: distinct.map(({ Text }) => Text), ...(Notices.length > 0 && { Notices }) };
-}
-
-/** Returns the messages of a reply. One without a known level, as from a leader of another release, is a warning. */
-export function noticesOf({ Warnings = [], Notices = [] }: NoticeFields): Notice[] {
-  const known = new Map(
-    Notices.filter(({ Level }) => LEVELS.includes(Level)).map((each) => [each.Text, each]),
+/** Returns the warnings of a reply. A level that only a later release knows becomes `warning`. */
+export function noticesOf({ Warnings = [], Notices = [] }: NoticeFields): StackWarning[] {
+  const levels = new Map(
+    Notices.filter(({ Level }) => LEVELS.includes(Level)).map(({ Text, Level }) => [Text, Level]),
   );
-  return Warnings.map((text) => known.get(text) ?? asWarning(text));
+  return Warnings.map((Message) => ({ Level: levels.get(Message) ?? 'warning', Message }));
 }

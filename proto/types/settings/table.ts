@@ -303,7 +303,7 @@ export const SWARM_SETTINGS = {
   delayBeforeUpgrade: {
     label: 'shoal.upgrade.former-delay',
     type: types.plainText('a duration, or none'),
-    help: 'Present while `shoal upgrade apply` holds failovers back: the value that `shoal.volume.on-node-loss.after` gets again.',
+    help: 'Left by an interrupted upgrade that held failovers back: the former value of `shoal.volume.on-node-loss.after`. `shoal status` names the command that restores it.',
   },
   workerImages: {
     label: 'shoal.worker-images',

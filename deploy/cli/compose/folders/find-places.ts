@@ -2,6 +2,7 @@ import { relative, resolve } from 'node:path';
 import type { MountJson } from '#proto/api/docker.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
+import type { StackWarning } from '#proto/text/deployment-problems.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import { FILES, filesTag, isDesktopFile, NO_MANIFEST, parseFilesTag } from '#proto/types/volumes/folders.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
@@ -30,7 +31,7 @@ import {
   unsentDataNotes,
 } from './notes.ts';
 import { type FolderUse, inImage, inVolume, type OwnerRule, ownerRuleOf } from './owners.ts';
-import type { FolderVolume, InVolume, Note, Place, Upload } from './places.ts';
+import type { FolderVolume, InVolume, Place, Upload } from './places.ts';
 import { manifestBelow, type Split, splitData } from './split-data.ts';
 
 /** A mount of a path of the project. */
@@ -181,12 +182,7 @@ class PlaceFinder {
     const isChanged = !hasSameFiles(last, upload.image);
     const mayRemove = volumes.has(volume.name) && (isChanged || upload.manifest.owned.length > 0);
     const answer = mayRemove ? await sentFilesOf?.(volume.name) : undefined;
-    // The last number may include files of desktops, whose loss is none.
-    const desktopFiles =
-      answer && 'upgrade' in answer
-        ? entriesBelow(split.formerEntries(), name).filter((each) => isDesktopFile(each.name))
-        : [];
-    const fewer = countOf(last) - countOf(upload.image) - fileCountOf(desktopFiles);
+    const fewer = countOf(last) - countOf(upload.image);
     const { notes = [], deletes = false } = answer ? removalsOf(mounted, { ...upload, fewer }, answer) : {};
     return { image: this.#send({ ...upload, isForced: deletes }), notes };
   }
@@ -364,7 +360,7 @@ interface Root {
   readonly root: string;
   readonly split: Split;
   readonly rule: OwnerRule;
-  readonly notes: readonly Note[];
+  readonly notes: readonly StackWarning[];
 }
 
 function entriesBelow(entries: readonly Entry[], name: string): Entry[] {

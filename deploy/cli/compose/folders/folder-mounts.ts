@@ -45,9 +45,7 @@ function volumeMountOf(
 ): MountJson {
   const { volume, subpath, image, owner, notes } = place;
   const { folder, filesImage, dataImage, folderOwner } = FOLDER_SETTINGS;
-  for (const { level, text } of notes)
-    if (level === 'refusal') context.refuse('volumes', text);
-    else context.warnOfStack('volumes', text, level);
+  for (const { Level, Message } of notes) context.warnOfStack('volumes', Message, Level);
   const labels = {
     ...volume.labels,
     [folder.label]: volume.folder,

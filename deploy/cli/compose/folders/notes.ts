@@ -3,6 +3,7 @@ import type { SentFiles } from '#proto/api/node.ts';
 import { humanSize } from '#proto/base/bytes.ts';
 import { shellQuoted } from '#proto/base/shell.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
+import { asNote, asWarning, type StackWarning } from '#proto/text/deployment-problems.ts';
 import {
   deletionRuleOf,
   type FolderManifest,
@@ -11,7 +12,7 @@ import {
 } from '#proto/types/volumes/folders.ts';
 import { counted } from '../../terminal.ts';
 import { type Entry, totalSizeOf } from './entries.ts';
-import type { Note, SentAnswer, Upload } from './places.ts';
+import type { SentAnswer, Upload } from './places.ts';
 
 /* What the plan says about a folder that is kept in a volume. `shown` is its path, such as `./data`. */
 
@@ -19,39 +20,31 @@ const NAMES_MAX = 3;
 const NAMES_IN_COMMAND_MAX = 10;
 const AS_FILES = 'give the mount "x-shoal-path: files" in the long syntax';
 
-function warning(text: string): Note {
-  return { level: 'warning', text };
-}
-
-function note(text: string): Note {
-  return { level: 'note', text };
-}
-
 export function newVolumeNote(
   shown: string,
   volume: string,
   data: readonly string[],
   upload: Upload | undefined,
-): Note {
+): StackWarning {
   const kept = `${shown} is kept in the new volume ${volume}`;
-  if (upload === undefined || data.length === 0) return note(kept);
-  return note(
+  if (upload === undefined || data.length === 0) return asNote(kept);
+  return asNote(
     `${kept}. Copied now, and never again: ${namesOf(shown, data)} (${humanSize(totalSizeOf(upload.entries))})`,
   );
 }
 
 /** A directory for data is often missing at first. A name with the ending of a file is more likely mistyped. */
-export function missingPathNote(shown: string, volume: string): Note {
+export function missingPathNote(shown: string, volume: string): StackWarning {
   const text = `${shown} does not exist, so it starts as an empty directory in the new volume ${volume}`;
   return /^\.[a-z]\w+$/i.test(posix.extname(shown))
-    ? warning(`${text}. If you meant a file, correct the path or create the file`)
-    : note(text);
+    ? asWarning(`${text}. If you meant a file, correct the path or create the file`)
+    : asNote(text);
 }
 
-export function unsentDataNotes(shown: string, data: readonly string[], reason: string): Note[] {
+export function unsentDataNotes(shown: string, data: readonly string[], reason: string): StackWarning[] {
   if (data.length === 0) return [];
   return [
-    note(
+    asNote(
       `${namesOf(shown, data)}: this data is not sent, because ${reason}. For files that each deployment should update, see x-shoal-path in docs/reference/compose.md`,
     ),
   ];
@@ -64,8 +57,8 @@ export interface MountedPath {
   readonly writer: { readonly service: string; readonly target: string } | undefined;
 }
 
-export function emptyFolderNote(path: MountedPath): Note {
-  return note(
+export function emptyFolderNote(path: MountedPath): StackWarning {
+  return asNote(
     `${path.shown} has no files here, so those of the last deployment stay in its volume. To remove one, ${removalText(path, ['/FILE'])}`,
   );
 }
@@ -83,11 +76,12 @@ export function removalsOf(
   path: MountedPath,
   sending: Sending,
   answer: SentAnswer,
-): { notes: Note[]; deletes: boolean } {
-  if (!('Tracked' in answer)) return { notes: unknownRemovalNotes(path, sending, answer), deletes: false };
+): { notes: StackWarning[]; deletes: boolean } {
+  if ('failure' in answer)
+    return { notes: unknownRemovalNotes(path, sending, answer.failure), deletes: false };
   const { deleted, staying, blocked } = fatesOf(path, sending, answer);
-  const about = (names: readonly string[], level: Note['level'], text: string): Note[] =>
-    names.length === 0 ? [] : [{ level, text: `${namesOf(path.shown, names)}: ${text}` }];
+  const about = (names: readonly string[], Level: StackWarning['Level'], text: string): StackWarning[] =>
+    names.length === 0 ? [] : [{ Level, Message: `${namesOf(path.shown, names)}: ${text}` }];
   const notes = [
     ...about(
       deleted,
@@ -136,27 +130,21 @@ function fatesOf(
   };
 }
 
-/** Only the number of files is known. A node of 0.5.0 would delete all that are missing. */
+/** Only the number of files is known. */
 function unknownRemovalNotes(
   path: MountedPath,
   { manifest, fewer }: Sending,
-  answer: Exclude<SentAnswer, SentFiles>,
-): Note[] {
+  failure: string,
+): StackWarning[] {
+  if (fewer <= 0) return [];
   const lacks = `${path.shown} has ${counted(fewer, 'file')} fewer than before`;
-  if (manifest.owned.includes(''))
-    return fewer > 0 ? [warning(`${lacks}. Its volume loses them, too, unless a task has changed them`)] : [];
-  if ('failure' in answer) {
-    const text = `${lacks}, whose names are unknown (${answer.failure}). Its volume loses those that Git tracked, and the others stay. To remove one, ${removalText(path, ['/FILE'])}`;
-    return fewer > 0 ? [warning(text)] : [];
-  }
-  if (fewer <= 0)
-    return [
-      warning(
-        `${path.shown}: Shoal 0.5.0 deletes the files that were sent before and are missing here, even if they are data. To keep them, first ${answer.upgrade}`,
-      ),
-    ];
-  const text = `${lacks}, and Shoal 0.5.0 would delete them from the volume, even if they are data. To keep them, first ${answer.upgrade}. To delete them, ${AS_FILES}`;
-  return [{ level: 'refusal', text }];
+  return [
+    asWarning(
+      manifest.owned.includes('')
+        ? `${lacks}. Its volume loses them, too, unless a task has changed them`
+        : `${lacks}, whose names are unknown (${failure}). Its volume loses those that Git tracked, and the others stay. To remove one, ${removalText(path, ['/FILE'])}`,
+    ),
+  ];
 }
 
 function removalText({ writer }: MountedPath, names: readonly string[]): string {

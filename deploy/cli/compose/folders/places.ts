@@ -1,5 +1,6 @@
 import type { FileReferenceJson, MountJson } from '#proto/api/docker.ts';
 import type { SentFiles } from '#proto/api/node.ts';
+import type { StackWarning } from '#proto/text/deployment-problems.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { FolderManifest } from '#proto/types/volumes/folders.ts';
 import type { Entry } from './entries.ts';
@@ -57,17 +58,11 @@ export interface InVolume extends Mounted {
   readonly image?: string | undefined;
   /** `UID:GID:MODE` of the folder on this machine. */
   readonly owner?: string | undefined;
-  readonly notes: readonly Note[];
+  readonly notes: readonly StackWarning[];
 }
 
-/** What the plan says about a path. */
-export interface Note {
-  readonly level: 'note' | 'warning' | 'refusal';
-  readonly text: string;
-}
-
-/** The files that a volume has got, or why they are unknown. `upgrade` says which nodes must be upgraded to tell them. */
-export type SentAnswer = SentFiles | { readonly upgrade: string } | { readonly failure: string };
+/** The files that a volume has got, or why they are unknown. */
+export type SentAnswer = SentFiles | { readonly failure: string };
 
 /** What the cluster has of a stack, as far as the translation of its files depends on it. */
 export interface StackState {

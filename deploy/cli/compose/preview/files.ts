@@ -1,12 +1,13 @@
 import { lstatSync, readdirSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
+import type { Findings, Report } from '#proto/text/deployment-problems.ts';
 import { isDesktopFile } from '#proto/types/volumes/folders.ts';
 import type { FileFilter } from '../checkout/checkout.ts';
 import type { ComposeFiles } from '../compose-files.ts';
 import { projectPathOf } from '../folders/binds.ts';
 import type { ComposeService } from '../model.ts';
-import { type Findings, type Project, type Report, servicesOf } from '../project.ts';
+import { type Project, servicesOf } from '../project.ts';
 import { directoryOf, type LoadOpts, withAbsolutePaths } from '../project-files.ts';
 import { shownPath } from '../secrets-and-configs.ts';
 import { envFilePathsOf } from '../sops/decrypted.ts';

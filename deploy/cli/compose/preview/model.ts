@@ -1,10 +1,11 @@
 import { refused } from '#proto/base/errors.ts';
+import type { Findings } from '#proto/text/deployment-problems.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { sharedPrefixOf } from '#proto/types/previews.ts';
 import { ROUTE_PREFIX, ROUTE_SETTINGS, splitRouteLabel } from '#proto/types/settings/http-table.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { type ComposeData, type ComposeModel, type ComposeService, entryOf, type Named } from '../model.ts';
-import { type Findings, servicesOf } from '../project.ts';
+import { servicesOf } from '../project.ts';
 import type { LoadOpts } from '../project-files.ts';
 import { hasRouteLabels } from '../route-labels.ts';
 import { previewHostsOf, previewVariablesOf, routesOfService, withHosts } from './hosts.ts';

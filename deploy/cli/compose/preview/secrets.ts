@@ -1,9 +1,10 @@
 import type { StackJson } from '#proto/api/stacks.ts';
 import { envEntriesOf } from '#proto/base/env-file.ts';
 import { isJsonObject } from '#proto/base/json.ts';
+import type { Findings } from '#proto/text/deployment-problems.ts';
 import { SHARED_SECRETS_KEY } from '#proto/types/previews.ts';
 import type { ComposeFiles } from '../compose-files.ts';
-import { type Findings, objectNameOf, type Project, servicesOf } from '../project.ts';
+import { objectNameOf, type Project, servicesOf } from '../project.ts';
 import { modelsIn, textOf } from '../project-files.ts';
 import { type Decrypted, envFilePathsOf } from '../sops/decrypted.ts';
 

@@ -1,15 +1,15 @@
 import { join, relative, resolve } from 'node:path';
-import type { FieldChange, Notice, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import type { FieldChange, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
+import type { Findings, Report } from '#proto/text/deployment-problems.ts';
 import { noticeFields, noticesOf } from '#proto/text/plans/notices.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { ComposeFiles } from '../compose-files.ts';
 import type { RunOpts } from '../compose-program.ts';
 import { SWARM_TEMPLATE } from '../container.ts';
 import type { ComposeModel, ComposeService, Named } from '../model.ts';
-import type { Report } from '../project.ts';
-import { type Findings, servicesOf } from '../project.ts';
+import { servicesOf } from '../project.ts';
 import { directoryOf, type LoadOpts, textOf, withAbsolutePaths } from '../project-files.ts';
 import { interpolated } from '../variables/interpolate.ts';
 import { type EnvFile, envFilesOf } from '../variables/unset.ts';
@@ -121,11 +121,9 @@ export class Decrypted {
       ),
       Problems: plan.Problems.map(this.hideInProblem),
       Dangers: plan.Dangers.map(this.hideInProblem),
-      ...noticeFields(noticesOf(plan).map(this.hideInNotice)),
+      ...noticeFields(noticesOf(plan).map(this.hideInProblem)),
     };
   }
-
-  readonly hideInNotice = (notice: Notice): Notice => ({ ...notice, Text: this.hide(notice.Text) });
 
   readonly hideInProblem = <Problem extends StackProblem>(problem: Problem): Problem => ({
     ...problem,

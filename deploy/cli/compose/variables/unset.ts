@@ -2,9 +2,9 @@ import { join, resolve } from 'node:path';
 import type { UnsetVariableJson } from '#proto/api/stacks.ts';
 import { envEntriesOf } from '#proto/base/env-file.ts';
 import { isJsonObject } from '#proto/base/json.ts';
-import { unsetVariableText } from '#proto/text/deployment-problems.ts';
+import { type Findings, unsetVariableText } from '#proto/text/deployment-problems.ts';
 import { type ComposeModel, entryOf } from '../model.ts';
-import { type Findings, withoutDots } from '../project.ts';
+import { withoutDots } from '../project.ts';
 import type { LoadOpts } from '../project-files.ts';
 import { textOf } from '../project-files.ts';
 

@@ -21,13 +21,10 @@ export function planBuilds(builds: readonly StackBuild[], rebuild: readonly stri
   const Message = `the builds of ${cyclic.join(', ')} need each other's images: one of them must do without`;
   const problems = [
     ...builds.flatMap((build) =>
-      [...missingFiles(build), ...badNames(build, builds), ...unsupported(build.build)].map(
-        ([Key, text]) => ({
-          Service: build.service,
-          Key,
-          Message: text,
-        }),
-      ),
+      [...missingFiles(build), ...badNames(build, builds), ...unsupported(build.build)].map((problem) => ({
+        Service: build.service,
+        ...problem,
+      })),
     ),
     ...cyclic.map((Service) => ({ Service, Key: 'build', Message })),
     ...unknownToRebuild(rebuild, builds),
@@ -52,12 +49,10 @@ function isFile(path: string): boolean {
   return existsSync(path) && statSync(path).isFile();
 }
 
-type Finding = readonly [key: string, message: string];
-
-function missingFiles({ build }: StackBuild): Finding[] {
+function missingFiles({ build }: StackBuild): StackProblem[] {
   const isMissing = (path: string): boolean => isAbsolute(path) && !existsSync(path);
-  const missing = (key: string, paths: readonly string[]): Finding[] =>
-    paths.filter(isMissing).map((path) => [`build.${key}`, `${path} does not exist`]);
+  const missing = (key: string, paths: readonly string[]): StackProblem[] =>
+    paths.filter(isMissing).map((path) => ({ Key: `build.${key}`, Message: `${path} does not exist` }));
   const context = missing('context', [build.context ?? '']);
   return [
     ...(context.length > 0 ? context : missing('dockerfile', [localDockerfile(build) ?? ''])),
@@ -65,38 +60,38 @@ function missingFiles({ build }: StackBuild): Finding[] {
   ];
 }
 
-function unsupported({ isolation = 'default', provenance = false, sbom = false }: ComposeBuild): Finding[] {
+function unsupported({
+  isolation = 'default',
+  provenance = false,
+  sbom = false,
+}: ComposeBuild): StackProblem[] {
   const attestations = Object.entries({ provenance, sbom }).filter(([, value]) => String(value) !== 'false');
   return [
     ...(isolation === 'default'
       ? []
-      : [['build.isolation', `${isolation} exists only on Windows: remove the key`] as const]),
-    ...attestations.map(
-      ([key]): Finding => [
-        `build.${key}`,
-        'Shoal writes no attestations: remove the key, or build elsewhere and deploy that image',
-      ],
-    ),
+      : [{ Key: 'build.isolation', Message: `${isolation} exists only on Windows: remove the key` }]),
+    ...attestations.map(([key]) => ({
+      Key: `build.${key}`,
+      Message: 'Shoal writes no attestations: remove the key, or build elsewhere and deploy that image',
+    })),
   ];
 }
 
-function badNames({ image, build }: StackBuild, all: readonly StackBuild[]): Finding[] {
-  const badTags = (key: string, names: readonly string[]): Finding[] =>
+function badNames({ image, build }: StackBuild, all: readonly StackBuild[]): StackProblem[] {
+  const badTags = (key: string, names: readonly string[]): StackProblem[] =>
     names
       .filter((name) => name.includes('@') || tryParseReference(name) === undefined)
-      .map((name) => [
-        key,
-        `a built image cannot be named ${name}: expected NAME[:TAG] in lower case, without a digest`,
-      ]);
+      .map((name) => ({
+        Key: key,
+        Message: `a built image cannot be named ${name}: expected NAME[:TAG] in lower case, without a digest`,
+      }));
   const unknown = servicesNamedBy(build).filter((name) => !all.some(({ service }) => service === name));
   return [
     ...badTags('image', [image]),
     ...badTags('build.tags', build.tags ?? []),
-    ...unknown.map(
-      (name): Finding => [
-        'build.additional_contexts',
-        `service ${name} has no "build", or its profile is not active`,
-      ],
-    ),
+    ...unknown.map((name) => ({
+      Key: 'build.additional_contexts',
+      Message: `service ${name} has no "build", or its profile is not active`,
+    })),
   ];
 }

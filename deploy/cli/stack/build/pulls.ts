@@ -1,4 +1,5 @@
-import type { Notice, PullPolicyJson, StackJson, StackPlanView } from '#proto/api/stacks.ts';
+import type { PullPolicyJson, StackJson, StackPlanView } from '#proto/api/stacks.ts';
+import type { StackWarning } from '#proto/text/deployment-problems.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { Translation } from '../../compose/load.ts';
 import { servicesNamedBy } from './build-order.ts';
@@ -41,7 +42,7 @@ export async function chooseBuilds(
   { stack, builds }: Images,
   { rebuild = [], preview }: PullOpts,
   planWith: (builds: readonly StackBuild[]) => Promise<Found>,
-): Promise<{ builds: readonly StackBuild[]; notices: Notice[] }> {
+): Promise<{ builds: readonly StackBuild[]; notices: StackWarning[] }> {
   const needed = [...rebuild, ...builds.flatMap(({ build }) => servicesNamedBy(build))];
   const optional = builds.filter(
     ({ service, fullName }) => writtenPolicy(stack, fullName) && !needed.includes(service),
@@ -55,11 +56,11 @@ export async function chooseBuilds(
   };
 }
 
-function choiceNote({ service, image }: StackBuild, isPulled: boolean): Notice {
+function choiceNote({ service, image }: StackBuild, isPulled: boolean): StackWarning {
   const choice = isPulled
     ? 'is pulled, not built. To build it, write "pull_policy: build"'
     : 'is built, because it was built before or cannot be pulled. To only pull it, remove "build"';
-  return { Level: 'note', Text: `service ${service}: pull_policy: ${image} ${choice}` };
+  return { Level: 'note', Service: service, Key: 'pull_policy', Message: `${image} ${choice}` };
 }
 
 /** Replaces periods by what the plan has shown. A period may end after the plan, and the leader counts its own. */

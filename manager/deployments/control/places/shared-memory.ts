@@ -52,9 +52,9 @@ export function checkOthersApart(
   const isSplit = new Set([...homes.values(), ...nodes]).size > 1;
   const names = apart.map(({ name }) => name).join(', ');
   const state = isSplit ? 'on another node, without its files' : 'free to move away from its files';
-  const Text = `${path} is in the memory of one node, and this deployment leaves ${names} ${state}: deploy all its users together`;
+  const text = `${path} is in the memory of one node, and this deployment leaves ${names} ${state}: deploy all its users together`;
   const moved =
     isSplit && apart.some(tiedNodeOf) && [...homes.keys()].find((spec) => changesPlace(view, spec));
-  if (moved) findings.add({ service: moved.name, key: 'deploy.placement.constraints' }, Text);
-  else findings.notices.push({ Level: isSplit ? 'broken' : 'warning', Text });
+  if (moved) findings.add({ service: moved.name, key: 'deploy.placement.constraints' }, text);
+  else findings.warn({}, text, isSplit ? 'broken' : 'warning');
 }

@@ -152,8 +152,8 @@ class Ties {
       this.#suitable(group).length > 0
         ? 'the next change of one of them brings them together'
         : 'give them constraints that one node meets';
-    const Text = `${volumes} is in the memory of each node, and its users run on several, so they do not share its files: ${remedy}`;
-    this.#draft.findings.notices.push({ Level: 'broken', Text });
+    const text = `${volumes} is in the memory of each node, and its users run on several, so they do not share its files: ${remedy}`;
+    this.#draft.findings.warn({}, text, 'broken');
   }
 
   /** Returns the written paths at or above the binds of a service. */
@@ -262,7 +262,8 @@ class Ties {
     for (const path of new Set(folders)) {
       const others = this.#nodesWith([path], 'files').filter((id) => id !== nodeId);
       if (others.length > 0)
-        this.#draft.findings.warnings.push(
+        this.#draft.findings.warn(
+          {},
           `bind mount ${path} has files on ${others.map(nameOf).sort().join(', ')}, but tasks use the directory on ${nameOf(nodeId)}: to choose the node, add the constraint node.hostname==NODE`,
         );
     }

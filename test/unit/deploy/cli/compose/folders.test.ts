@@ -112,17 +112,10 @@ test('folders: a checkout that lacks the files keeps them', async (t) => {
   t.regex(bare.said, /stay in its volume\. To remove one, run/);
 });
 
-test('folders: fewer files are refused only if a node of 0.5.0 would delete what may be data', async (t) => {
+test('folders: if the node cannot list what it was sent, fewer files cause a warning', async (t) => {
   const first = await deployed(checkout(t, { 'up/a': '', 'up/b': '' }), { up: {} });
-  const old = { ...stateOf(first.stack), sentFilesOf: async () => ({ upgrade: 'upgrade node w1' }) };
-  const silent = { ...old, sentFilesOf: async () => ({ failure: 'w1 is down' }) };
+  const silent = { ...stateOf(first.stack), sentFilesOf: async () => ({ failure: 'w1 is down' }) };
   const fewer = checkout(t, { 'up/a': '' });
-  t.regex(
-    (await deployed(fewer, { up: {} }, old)).problems[0]?.Message ?? '',
-    /1 file fewer.*upgrade node w1/,
-  );
-  t.deepEqual((await deployed(fewer, { up: { 'x-shoal-path': 'files' } }, old)).problems, []);
-  t.deepEqual((await deployed(checkout(t, { 'up/a': '2', 'up/b': '' }), { up: {} }, old)).problems, []);
   t.regex(
     (await deployed(fewer, { up: {} }, silent)).warnings[0]?.Message ?? '',
     /w1 is down.*the others stay/,

@@ -4,7 +4,7 @@ import test from 'ava';
 import { checkKeys } from '#deploy/cli/compose/check-keys.ts';
 import { isParent, joinKeys, KEY_RULES, ruleOf } from '#deploy/cli/compose/keys.ts';
 import type { ComposeModel } from '#deploy/cli/compose/model.ts';
-import { Findings } from '#deploy/cli/compose/project.ts';
+import { Findings } from '#proto/text/deployment-problems.ts';
 import { placesOf, translated, translatedService } from './translated.ts';
 
 interface Schema {

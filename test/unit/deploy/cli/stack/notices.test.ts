@@ -1,14 +1,14 @@
 import test from 'ava';
 import { NoticePrinter } from '#deploy/cli/stack/notice-printer.ts';
-import type { Notice } from '#proto/api/stacks.ts';
+import { Findings, type StackWarning } from '#proto/text/deployment-problems.ts';
 import { noticeFields, noticesOf } from '#proto/text/plans/notices.ts';
 import { translatedService } from '../compose/translated.ts';
 
-const NOTICES: readonly Notice[] = [
-  { Level: 'broken', Text: 'socket' },
-  { Level: 'detail', Text: 'label' },
-  { Level: 'note', Text: 'volume' },
-  { Level: 'warning', Text: 'variable' },
+const NOTICES: readonly StackWarning[] = [
+  { Level: 'broken', Message: 'socket' },
+  { Level: 'detail', Message: 'label' },
+  { Level: 'note', Message: 'volume' },
+  { Level: 'warning', Message: 'variable' },
 ];
 
 function printed(verbose: boolean): string[] {
@@ -32,7 +32,17 @@ test('notices: Warnings has all texts, and a text without a level is a warning',
   const fields = noticeFields(NOTICES);
   t.deepEqual(fields.Warnings, ['socket', 'label', 'volume', 'variable']);
   t.deepEqual(noticesOf(fields), NOTICES);
-  t.deepEqual(noticesOf({ Warnings: ['old'] }), [{ Level: 'warning', Text: 'old' }]);
+  t.deepEqual(noticesOf({ Warnings: ['old'] }), [{ Level: 'warning', Message: 'old' }]);
+});
+
+test('notices: a reply has the place in each text, and the levels beside the texts', (t) => {
+  const findings = new Findings('shop');
+  for (const key of ['ports', 'ports']) findings.warn({ service: 'shop_web', key }, 'taken', 'broken');
+  findings.reportFor().warn('', 'unused');
+  t.deepEqual(noticeFields(findings.warnings), {
+    Warnings: ['service web: ports: taken', 'unused'],
+    Notices: [{ Level: 'broken', Text: 'service web: ports: taken' }],
+  });
 });
 
 test('notices: a fixed address will not work, and a label of SELinux is a detail', (t) => {

@@ -152,7 +152,10 @@ test('stack rollback: is refused as a whole if a secret was removed, and warns o
   stack.fields.worker = { task: { container: { image: '' } } };
   await stack.dockerDeploy('web:2 worker:2 cache:2');
   t.regex(
-    stack.rollbacks.prepare('shop').warnings.join(),
+    stack.rollbacks
+      .prepare('shop')
+      .warnings.map(({ Message }) => Message)
+      .join(),
     /^service shop_cache was created after deployment 1, and stays/,
   );
   stack.sim.commit([{ kind: 'delete', table: 'secret', id }]);
