@@ -28,10 +28,3 @@ function valueIn(written: string): Pick<EnvEntry, 'value' | 'quotes'> {
     ? { value: written.replace(/ +#.*$/, '') }
     : { value: double, quotes: 'double' };
 }
-
-/** Returns the text of a file in UTF-8, or in UTF-16 with a byte order mark, as PowerShell writes it. */
-export function decodeText(data: Uint8Array): string {
-  const [first, second] = data;
-  if (first === 0xff && second === 0xfe) return new TextDecoder('utf-16le').decode(data);
-  return new TextDecoder(first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8').decode(data);
-}

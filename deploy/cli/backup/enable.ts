@@ -1,17 +1,17 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { callApi } from '#proto/api/client.ts';
 import type { TriedRepositoryView } from '#proto/api/managers.ts';
 import type { BodyOf } from '#proto/api/routes.ts';
-import { decodeText } from '#proto/base/env-file.ts';
 import { invalid, refused } from '#proto/base/errors.ts';
 import type { Setting } from '#proto/types/settings/setting.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { withProgress } from '../progress/waiting.ts';
+import { readTextFile } from '../text-file.ts';
 
 export interface EnableOpts {
   readonly passwordFile?: string;
@@ -36,10 +36,10 @@ export async function enable(client: EngineClient, repository: string, opts: Ena
   checkValue('repository', repository, backupRepository);
   checkValue('--keep', opts.keep, backupKeep);
   const { Labels: before = {} } = (await callApi(client, 'GET /swarm')).Spec;
-  const Keys = opts.keysFile && decodeText(readFileSync(opts.keysFile));
+  const Keys = opts.keysFile && readTextFile(opts.keysFile);
   const passwordFile =
     opts.passwordFile ?? (before[backupPasswordSecret.label] ? undefined : ownPasswordFile(PASSWORD_FILE));
-  const Password = passwordFile && decodeText(readFileSync(passwordFile));
+  const Password = passwordFile && readTextFile(passwordFile);
   const tried = await tryOut(client, {
     Repository: repository,
     ...(Password !== undefined && { Password }),

@@ -1,11 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { callApi } from '#proto/api/client.ts';
 import type { RepositoryJson, RestoredManagersView } from '#proto/api/managers.ts';
-import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { askLine } from '../confirm.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { withProgress } from '../progress/waiting.ts';
+import { readTextFile } from '../text-file.ts';
 
 /* The managers' backups in a repository. */
 
@@ -36,8 +35,8 @@ export async function restoreFromRepository(
 export function readAccess(repository: string, passwordFile: string, keysFile?: string): RepositoryJson {
   return {
     Repository: repository,
-    Password: decodeText(readFileSync(passwordFile)),
-    ...(keysFile && { Keys: decodeText(readFileSync(keysFile)) }),
+    Password: readTextFile(passwordFile),
+    ...(keysFile && { Keys: readTextFile(keysFile) }),
   };
 }
 

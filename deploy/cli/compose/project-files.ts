@@ -1,9 +1,10 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { parseAllDocuments } from 'yaml';
-import { decodeText, envEntriesOf } from '#proto/base/env-file.ts';
+import { envEntriesOf } from '#proto/base/env-file.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
+import { decodeText } from '#proto/base/text.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import { interpolated, type LookUp } from './variables/interpolate.ts';
 

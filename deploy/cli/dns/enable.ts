@@ -3,7 +3,6 @@ import { buffer } from 'node:stream/consumers';
 import { callApi } from '#proto/api/client.ts';
 import type { DnsGiftJson, DnsNameView, DnsPlanView } from '#proto/api/dns.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
-import { decodeText } from '#proto/base/env-file.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { printPlanHeading } from '../cluster-name.ts';
 import { confirm } from '../confirm.ts';
@@ -11,6 +10,7 @@ import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { awaitNothingMissing } from '../progress/polling.ts';
 import { withProgress } from '../progress/waiting.ts';
+import { readTextFile } from '../text-file.ts';
 import { printPlan } from './text.ts';
 
 export interface EnableOpts {
@@ -66,7 +66,7 @@ async function readSecret(file: string): Promise<string> {
       );
     },
   );
-  const secret = decodeText(bytes);
+  const secret = readTextFile(file, bytes);
   if (secret.trim() === '')
     throw invalid(`--secret-file ${file} is empty: expected an API token or a TSIG key`);
   return secret;

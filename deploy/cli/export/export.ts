@@ -1,14 +1,13 @@
-import { readFileSync } from 'node:fs';
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { ExportView } from '#proto/api/observing.ts';
-import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { EXPORT_SIGNALS } from '#proto/types/settings/export.ts';
 import { authorityOption } from '../access/oidc/authority-option.ts';
 import { clientFor } from '../context.ts';
 import { printJson, printTable } from '../output.ts';
 import { inputLines } from '../secret-input.ts';
+import { readTextFile } from '../text-file.ts';
 
 interface SetOpts {
   readonly headerFile?: string;
@@ -50,7 +49,7 @@ export function exportCommand(): Command {
 
 /** Errors name no text of the file, because it may be a secret. */
 async function readHeaders(file: string): Promise<Record<string, string>> {
-  const lines = file === '-' ? await inputLines() : decodeText(readFileSync(file)).split(/\r?\n/);
+  const lines = file === '-' ? await inputLines() : readTextFile(file).split(/\r?\n/);
   const headers = lines.flatMap((line, index): [string, string][] => {
     if (line.trim() === '') return [];
     const colon = line.indexOf(':');

@@ -1,5 +1,4 @@
 import type { TriedRepositoryView } from '#proto/api/managers.ts';
-import { decodeText } from '#proto/base/env-file.ts';
 import { invalid, messageOf, refused } from '#proto/base/errors.ts';
 import { Limiter } from '#proto/base/limiter.ts';
 import { repositoryAccess } from '#proto/convert/volume.ts';
@@ -9,7 +8,7 @@ import { REPOSITORY } from '#proto/types/settings/backup-types.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { refuseReadOnly } from '#proto/types/trial.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
-import { parseKeys, parsePassword } from '#proto/types/volumes/keys.ts';
+import { maybeSecretText, parseKeys, parsePassword } from '#proto/types/volumes/keys.ts';
 import { isAt } from '#proto/types/volumes/parts.ts';
 import { hasBackupsIn, isSwarmsPassword } from '#proto/types/volumes/repository.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
@@ -68,7 +67,8 @@ export async function tryRepository(
   const { backupPasswordSecret, backupKeysSecret, backupConnectionsMax } = swarmSettingsOf(
     view.cluster?.spec,
   );
-  const textOf = (name = ''): string => decodeText(view.secrets.byName(name)?.spec.data ?? new Uint8Array());
+  const textOf = (name = ''): string =>
+    maybeSecretText(view.secrets.byName(name)?.spec.data ?? new Uint8Array()) ?? '';
   const { password = textOf(backupPasswordSecret), keys = textOf(backupKeysSecret) } = given;
   const found = givenAccess({ ...given, password, keys });
   const access = await prepareLocation(view, found, modules, signal);

@@ -1,5 +1,6 @@
-import { decodeText, type EnvEntry, envEntriesOf } from '../../base/env-file.ts';
+import { type EnvEntry, envEntriesOf } from '../../base/env-file.ts';
 import { refused } from '../../base/errors.ts';
+import { decodeText } from '../../base/text.ts';
 import { sameValue } from '../same-value.ts';
 import type { Repository } from '../settings/backup-types.ts';
 import type { LabelMap } from '../specs.ts';
@@ -92,9 +93,19 @@ function sshFilesOf(key: string | undefined, otherLines: readonly string[], sour
   );
 }
 
+/** Returns the text of a secret with a password or keys; undefined if it is binary or too long. */
+export function maybeSecretText(data: Uint8Array): string | undefined {
+  try {
+    const text = decodeText(data);
+    return data.length > SECRET_BYTES_MAX || /[\0\ufffd]/.test(text) ? undefined : text;
+  } catch {
+    return undefined;
+  }
+}
+
 function textOf({ name, data }: SecretText): string {
-  const text = data.length > SECRET_BYTES_MAX ? undefined : decodeText(data);
-  if (text !== undefined && !text.includes('\0') && !text.includes('\ufffd')) return text;
+  const text = maybeSecretText(data);
+  if (text !== undefined) return text;
   throw refused(
     `${name} is binary or too long: expected text in UTF-8 of at most ${SECRET_BYTES_MAX} bytes, such as the output of "openssl rand -base64 32"`,
   );

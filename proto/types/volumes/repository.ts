@@ -1,4 +1,3 @@
-import { decodeText } from '../../base/env-file.ts';
 import { refused, type ShoalError } from '../../base/errors.ts';
 import type { Cluster, SecretOrConfig } from '../objects.ts';
 import { REPOSITORY, type Repository } from '../settings/backup-types.ts';
@@ -8,7 +7,7 @@ import type { LabelMap } from '../specs.ts';
 import { type ByName, findByNames, fullNamesOf, STACK_LABEL } from '../stacks.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import type { RepositoryCheck } from './backup-state.ts';
-import { parseKeys, parsePassword, type SecretText } from './keys.ts';
+import { maybeSecretText, parseKeys, parsePassword, type SecretText } from './keys.ts';
 import { isAt } from './parts.ts';
 import type { Volume } from './volume.ts';
 
@@ -146,7 +145,7 @@ export function hasBackupsIn({ cluster, volumes }: RepositoryView, location: str
 export function isSwarmsPassword({ cluster, secrets }: RepositoryView, password: string): boolean {
   const name = cluster?.spec.labels?.[backupPasswordSecret.label];
   const secret = name ? findByNames(secrets, [name]) : undefined;
-  return secret !== undefined && decodeText(secret.spec.data).trim() === password;
+  return secret !== undefined && maybeSecretText(secret.spec.data)?.trim() === password;
 }
 
 /** Whether a volume with these labels inherits the swarm's password, or names a secret with the same value. */
@@ -154,7 +153,8 @@ export function usesSwarmsPassword(view: RepositoryView, labels: LabelMap = {}):
   const name = labels[backupPasswordSecret.label];
   if (name === undefined) return true;
   const secret = findByNames(view.secrets, fullNamesOf(name, labels));
-  return secret !== undefined && isSwarmsPassword(view, decodeText(secret.spec.data).trim());
+  const password = secret && maybeSecretText(secret.spec.data)?.trim();
+  return password !== undefined && isSwarmsPassword(view, password);
 }
 
 function repositoryIn(settings: LabelMap): Repository {

@@ -1,14 +1,13 @@
-import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import type { Loose } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { ProviderJson, ProviderView } from '#proto/api/single-sign-on.ts';
-import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { clientFor, collectValues } from '../../context.ts';
 import { printJson, printTable } from '../../output.ts';
 import { inputLines } from '../../secret-input.ts';
+import { readTextFile } from '../../text-file.ts';
 import { addRoleCommands, parseLifetime } from '../roles.ts';
 import { authorityOption } from './authority-option.ts';
 
@@ -89,7 +88,7 @@ async function providerBody(opts: SetOpts): Promise<Loose<ProviderJson>> {
 }
 
 async function readSecret(file: string): Promise<string> {
-  const secret = (file === '-' ? (await inputLines()).join('\n') : decodeText(readFileSync(file))).trim();
+  const secret = (file === '-' ? (await inputLines()).join('\n') : readTextFile(file)).trim();
   if (secret === '') throw invalid(`--client-secret-file ${file} is empty: leave it out for a public client`);
   return secret;
 }
