@@ -72,7 +72,6 @@ export async function tryRepository(
   const { password = textOf(backupPasswordSecret), keys = textOf(backupKeysSecret) } = given;
   const found = givenAccess({ ...given, password, keys });
   const access = await prepareLocation(view, found, modules, signal);
-  // Nodes before release 0.6.0 do not ask the leader for connections.
   const trials = new Limiter(backupConnectionsMax);
   const Nodes = await Promise.all(
     [...view.nodes.all()].map(async (node) => ({

@@ -4,7 +4,7 @@ import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import type { StackWarning } from '#proto/text/deployment-problems.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
-import { FILES, filesTag, isDesktopFile, NO_MANIFEST, parseFilesTag } from '#proto/types/volumes/folders.ts';
+import { FILES, filesTag, NO_MANIFEST, parseFilesTag } from '#proto/types/volumes/folders.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
 import type { Checkout } from '../checkout/checkout.ts';
 import { isPersonal } from '../file-origins.ts';
@@ -116,14 +116,14 @@ class PlaceFinder {
     const top = isSmall && last === undefined ? undefined : topOf(path);
     if (top === undefined) return inner.size === 0 ? undefined : { kind: 'missing', inner };
     const hollow = this.#hollowOf(path);
-    const listed = (checkout?: Checkout): Entry[] => {
-      const { entries } = list([checkedKind(top)], { hollow, checkout, hasDesktopFiles: !checkout });
+    const listed = (checkout: Checkout): Entry[] => {
+      const { entries } = list([checkedKind(top)], { hollow, checkout });
       const orEmpty = entries.length > 0 ? entries : [{ ...top, isHollow: true }];
       return withMountPoints(orEmpty, hollow).map((entry) => inImage(entry, this.#isPersonal));
     };
     const { checkout } = this.#project;
-    const others = (): Entry[][] => [listed(), listed(checkout.lenient())];
-    const upload = this.#formerUploadOf(path, others, last, this.#uploadOf(path, listed(checkout)));
+    const lenient = (): Entry[] => listed(checkout.lenient());
+    const upload = this.#formerUploadOf(path, lenient, last, this.#uploadOf(path, listed(checkout)));
     if (isSmall && !hasSameFiles(last, upload.image)) return undefined;
     return { kind: 'image', image: this.#send(upload), inner };
   }
@@ -173,9 +173,8 @@ class PlaceFinder {
     const own = this.#uploadOf(path, entriesBelow(split.entries, name));
     // A checkout that lacks the folder, such as that of CI, must not delete the files.
     if (fileCountOf(own.entries) === 0) return { image: last, notes: last ? [emptyFolderNote(mounted)] : [] };
-    const others = (): Entry[][] =>
-      [split.formerEntries(), split.lenientEntries()].map((each) => entriesBelow(each, name));
-    const former = this.#formerUploadOf(path, others, last, own);
+    const lenient = (): Entry[] => entriesBelow(split.lenientEntries(), name);
+    const former = this.#formerUploadOf(path, lenient, last, own);
     const entries = former.entries.map((entry) => inVolume(entry, rule, entry.name === ''));
     const upload = { ...former, entries, manifest: manifestBelow(split.manifest, name) };
     const { volumes, sentFilesOf } = this.#project.running;
@@ -236,7 +235,6 @@ class PlaceFinder {
         entries: [],
         data: [],
         manifest: NO_MANIFEST,
-        formerEntries: () => [],
         lenientEntries: () => [],
       };
     const kinds = binds.flatMap(({ path, mount }) => {
@@ -266,18 +264,16 @@ class PlaceFinder {
     return { shown: this.#shown(path), image, entries };
   }
 
-  /** Returns the files as 0.5.0 or another checkout has sent them if they are unchanged since, so that no task is replaced; else `current`. */
-  #formerUploadOf(path: string, others: () => Entry[][], last: string | undefined, current: Upload): Upload {
+  /** Returns the files as a checkout with another umask has sent them if they are unchanged since, so that no task is replaced; else `current`. */
+  #formerUploadOf(path: string, lenient: () => Entry[], last: string | undefined, current: Upload): Upload {
     // The former files may be some that a preview must not get.
     if (this.#project.checkout.isOfPreview) return current;
     if (countOf(last) < countOf(current.image) || hasSameFiles(last, current.image)) return current;
-    const listings = others()
-      .flatMap((entries) => [entries, entries.filter(({ name }) => !isDesktopFile(name))])
-      .filter((entries) => fileCountOf(entries) === countOf(last));
-    const distinct = new Map(listings.map((entries) => [outlineOf(entries), entries]));
-    distinct.delete(outlineOf(current.entries));
-    const uploads = distinct.values().map((entries) => this.#uploadOf(path, entries));
-    return uploads.find(({ image }) => hasSameFiles(last, image)) ?? current;
+    const entries = lenient();
+    if (fileCountOf(entries) !== countOf(last) || outlineOf(entries) === outlineOf(current.entries))
+      return current;
+    const former = this.#uploadOf(path, entries);
+    return hasSameFiles(last, former.image) ? former : current;
   }
 
   #send(upload: Upload): string {

@@ -13,12 +13,11 @@ import { GIT_LIMITS } from '../checkout/repository.ts';
 export interface GitFiles {
   readonly tracked: readonly string[];
   readonly ignored: readonly string[];
-  readonly ignoredBySubmodules: readonly string[];
   /** Tracked, but not checked out: submodules, and what a sparse checkout leaves out. */
   readonly absent: readonly string[];
 }
 
-export const NO_GIT: GitFiles = { tracked: [], ignored: [], ignoredBySubmodules: [], absent: [] };
+export const NO_GIT: GitFiles = { tracked: [], ignored: [], absent: [] };
 
 const SUBMODULE_MODE = '160000';
 
@@ -44,8 +43,7 @@ export async function gitFilesOf(folder: string, prefix = ''): Promise<GitFiles>
   const sparse = index.filter(({ tag }) => tag === 'S');
   return {
     tracked: [...index.map(({ name }) => prefix + name), ...parts.flatMap(({ tracked }) => tracked)],
-    ignored: ignored.map((name) => prefix + name),
-    ignoredBySubmodules: parts.flatMap((part) => [...part.ignored, ...part.ignoredBySubmodules]),
+    ignored: [...ignored.map((name) => prefix + name), ...parts.flatMap((part) => part.ignored)],
     absent: [...sparse.map(({ name }) => prefix + name), ...parts.flatMap(({ absent }) => absent)],
   };
 }

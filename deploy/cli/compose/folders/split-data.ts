@@ -19,8 +19,6 @@ export interface SplitOpts {
 
 export interface Split extends Listing {
   readonly manifest: FolderManifest;
-  /** Lists the files as 0.5.0 did: with those of desktops, and those that are ignored in submodules or in another spelling. */
-  readonly formerEntries: () => readonly Entry[];
   readonly lenientEntries: () => readonly Entry[];
 }
 
@@ -29,7 +27,7 @@ export async function splitData(top: Entry, opts: SplitOpts): Promise<Split> {
   const innermostFirst = [...opts.kinds].sort(([a], [b]) => b.length - a.length);
   const kindAt = (name: string): PathKind | undefined =>
     innermostFirst.find(([folder]) => isWithin(name, folder))?.[1];
-  const listed = (ignores: (name: string) => boolean, checkout?: Checkout): Listing => {
+  const listed = (ignores: (name: string) => boolean, checkout: Checkout): Listing => {
     const isData = (entry: Entry, children: readonly string[] | undefined): boolean => {
       const kind = kindAt(entry.name);
       return kind === undefined ? ignores(entry.name) || isOfDatabase(entry, children) : kind !== 'files';
@@ -38,12 +36,11 @@ export async function splitData(top: Entry, opts: SplitOpts): Promise<Split> {
       hollow: opts.hollow,
       isData,
       checkout,
-      hasDesktopFiles: !checkout,
     });
     return { entries: entries.filter(({ isHollow }) => !isHollow), data };
   };
   const git = await askGit(top, opts);
-  const ignored = new Set([...git.ignored, ...git.ignoredBySubmodules].map(comparableName));
+  const ignored = new Set(git.ignored.map(comparableName));
   const tracked = new Set(git.tracked.map(comparableName).flatMap(withParents));
   const ignores = (name: string): boolean => ignored.has(comparableName(name));
   const { entries, data } = listed(ignores, opts.checkout);
@@ -51,7 +48,6 @@ export async function splitData(top: Entry, opts: SplitOpts): Promise<Split> {
   const { owned = [], others = [] } = Object.groupBy(opts.kinds.keys(), (name) =>
     kindAt(name) === 'files' ? 'owned' : 'others',
   );
-  const formerlyIgnored = new Set(git.ignored);
   return {
     entries,
     data: data.filter(({ name }) => kindAt(name) !== 'empty'),
@@ -60,7 +56,6 @@ export async function splitData(top: Entry, opts: SplitOpts): Promise<Split> {
       owned,
       spared: [...others, ...data.map(({ name }) => name), ...git.absent],
     },
-    formerEntries: () => listed((name) => formerlyIgnored.has(name)).entries,
     lenientEntries: () => listed(ignores, opts.checkout.lenient()).entries,
   };
 }

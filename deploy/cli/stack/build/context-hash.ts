@@ -5,7 +5,7 @@ import { type PathMatch, PathPatterns } from '#proto/dockerfile/ignore.ts';
 import { patternOf } from '#proto/image/pattern.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import { isDesktopFile } from '#proto/types/volumes/folders.ts';
-import { type Checkout, type Form, formOnDisk } from '../../compose/checkout/checkout.ts';
+import type { Checkout, Form } from '../../compose/checkout/checkout.ts';
 import { piecesOf } from '../../compose/checkout/content.ts';
 
 /** The files of a folder that a build can read. */
@@ -32,8 +32,7 @@ type Source = readonly RegExp[];
 const EVERYTHING: readonly Source[] = [[]];
 
 export interface Reading {
-  /** Without it, all files count as they are on the disk, as in the hashes of 0.5.0. */
-  readonly checkout: Checkout | undefined;
+  readonly checkout: Checkout;
   /** The hashes of earlier readings, so that those that list the same files read them once. */
   readonly hashes: Map<string, string>;
 }
@@ -41,9 +40,7 @@ export interface Reading {
 /** Returns a hash of names, modes, links and content. Times and owners do not count. Throws if a file cannot be read. */
 export function hashContext(files: ContextFiles, { checkout, hashes }: Reading): string {
   const all = contextEntries(files, checkout);
-  const { entries, versions } = checkout
-    ? ofAllCheckouts(all, files, checkout)
-    : { entries: all, versions: [] };
+  const { entries, versions } = ofAllCheckouts(all, files, checkout);
   const key = JSON.stringify([files.folder, versions, entries.map(headingOf)]);
   const known = hashes.get(key);
   if (known !== undefined) return known;
@@ -78,10 +75,7 @@ function ofAllCheckouts(
 }
 
 /** Lists what a build can read, each folder before its content. */
-export function contextEntries(
-  { folder, exclude, paths }: ContextFiles,
-  checkout: Checkout | undefined,
-): ContextEntry[] {
+export function contextEntries({ folder, exclude, paths }: ContextFiles, checkout: Checkout): ContextEntry[] {
   const [ignored, sources] = [new PathPatterns(exclude), paths?.map(sourceOf) ?? EVERYTHING];
   const top = { parts: [], path: folder };
   const named = [...entriesOf(top, { ignored, sources, checkout })];
@@ -118,17 +112,17 @@ function* entriesOf(
     const match = ignored.match(parts.join('/'), parent.match);
     if ((match.isMatch && !ignored.hasExceptions) || !sources.some((each) => meets(each, parts))) continue;
     const stats = lstatSync(path);
-    if (checkout?.includes(nameOf(path), stats) === false) continue;
+    if (!checkout.includes(nameOf(path), stats)) continue;
     const below = stats.isDirectory() ? [...entriesOf({ parts, path, match }, walk)] : [];
     if (!match.isMatch || below.length > 0)
-      yield { parts, path, stats, form: checkout?.formOf(nameOf(path), stats) ?? formOnDisk(stats) };
+      yield { parts, path, stats, form: checkout.formOf(nameOf(path), stats) };
     yield* below;
   }
 }
 
-function namesIn(folder: string, checkout: Checkout | undefined): string[][] {
+function namesIn(folder: string, checkout: Checkout): string[][] {
   const names = readdirSync(folder, 'latin1');
-  const pairs = checkout?.spell(nameOf(folder), names) ?? names.map((name) => [name]);
+  const pairs = checkout.spell(nameOf(folder), names);
   return pairs.map((pair) => pair.map(decodeFileName)).sort(([a = ''], [b = '']) => (a < b ? -1 : 1));
 }
 

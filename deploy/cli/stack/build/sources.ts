@@ -27,8 +27,8 @@ export interface Sources {
   readonly bases: readonly BaseJson[];
 }
 
-/** How files are read. The last two only recognise images that were built by 0.5.0, or from a copy with another umask. */
-export type View = 'portable' | 'on-disk' | 'lenient';
+/** How files are read. The second only recognises images that were built from a copy with another umask. */
+export type View = 'portable' | 'lenient';
 
 /** Variables of the client that change what buildx builds. */
 const VARIABLES = ['DOCKER_DEFAULT_PLATFORM', 'SOURCE_DATE_EPOCH'];
@@ -49,8 +49,7 @@ export function sourcesReader(
     if (views.has(view)) return views.get(view);
     known.set(recipe, views);
     const needs = order.get(recipe) ?? [];
-    const checkout =
-      view === 'on-disk' && !recipe.filter ? undefined : checkoutOf(recipe, view === 'lenient');
+    const checkout = checkoutOf(recipe, view === 'lenient');
     const own = unlessInvalid(() => ownSources(recipe, needs, env, { checkout, hashes }));
     return views.set(view, joined([own, ...needs.map((each) => read(each, view))])).get(view);
   };
@@ -113,11 +112,11 @@ function portableDockerfile(file: string, text: string, copy: string): string {
   return copy;
 }
 
-function dockerfileText(build: ComposeBuild, checkout: Checkout | undefined): string {
+function dockerfileText(build: ComposeBuild, checkout: Checkout): string {
   const file = localDockerfile(build);
   if (file === undefined) return build.dockerfile_inline ?? '';
   const text = readFileSync(file, 'utf8');
-  return checkout?.formOf(nameOf(file), statSync(file)).dropsCr ? text.replaceAll('\r', '') : text;
+  return checkout.formOf(nameOf(file), statSync(file)).dropsCr ? text.replaceAll('\r', '') : text;
 }
 
 function unlessInvalid<T>(read: () => T): T | undefined {

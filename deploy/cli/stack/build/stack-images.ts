@@ -124,7 +124,7 @@ export class StackImages {
     const names = { hash: builds.map(({ image }) => image).join(), bases: [] };
     const read = (view: View): Sources | undefined =>
       joined([names, ...recipes.map((each) => this.#read(each, view))]);
-    const sources = { sources: read('portable'), otherSources: () => [read('on-disk'), read('lenient')] };
+    const sources = { sources: read('portable'), otherSources: () => [read('lenient')] };
     const targets = mounts.map(({ target }) => target);
     return { name: service.Name, runsBuild: own !== undefined, targets, recipes, ...sources };
   }

@@ -47,3 +47,20 @@ test('upgrade plan: names the volumes that start empty without a label that says
     /^if their node is lost[^:]*: adopted$/,
   );
 });
+
+test('upgrade plan: names the services with built images or directories of their project', (t) => {
+  const Labels = {};
+  const using = (more: object) => ({
+    Labels,
+    TaskTemplate: { ContainerSpec: { ...ContainerSpec, ...more } },
+  });
+  const services = [
+    service('pulled', { Labels }),
+    service('built', using({ Image: 'shoal.internal/shop/web' })),
+    service(
+      'mounting',
+      using({ Mounts: [{ Type: 'image', Source: 'shoal.internal/shop/files', Target: '/app' }] }),
+    ),
+  ];
+  t.regex(String(migrationRisks(services, []).map(({ what }) => what)), /may restart .*: built, mounting$/);
+});

@@ -3,7 +3,6 @@ import { chmodSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import test from 'ava';
 import { spellingsOf, volumeRootsOf } from '#deploy/cli/compose/folders/binds.ts';
-import { fingerprintOf, list, topOf } from '#deploy/cli/compose/folders/entries.ts';
 import { NEW_STACK } from '#deploy/cli/compose/folders/places.ts';
 import { chooseFolderImages } from '#deploy/cli/stack/folders/folder-images.ts';
 import { archiveOf } from '#deploy/cli/stack/folders/send-folders.ts';
@@ -152,23 +151,6 @@ test('folders: a preview gets no byte of data, and an empty file for a mounted d
   );
   t.regex(said, /a preview starts without data/);
 });
-
-for (const read_only of [false, true])
-  test(`folders: the image that 0.5.0 has sent with .DS_Store stays until a change, read_only: ${read_only}`, async (t) => {
-    const directory = checkout(t, { 'site/big': 'x'.repeat(2e6), 'site/.DS_Store': '' });
-    const items = { site: { read_only } };
-    const { stack, uploads } = await deployed(directory, items);
-    const { entries } = list([topOf(join(directory, 'site')) ?? []].flat(), {
-      hollow: new Set(),
-      hasDesktopFiles: true,
-    });
-    const image = uploads[0]?.image ?? '';
-    const former = image.replace(/:.*/, `:2-${fingerprintOf(entries)}`);
-    const running = stateOf(JSON.parse(JSON.stringify(stack).replace(image, `team/${former}@sha256:1`)));
-    t.like((await deployed(directory, items, running)).uploads, [{ image: former }]);
-    writeFileSync(join(directory, 'site/big'), 'y'.repeat(2e6));
-    t.deepEqual((await deployed(directory, items, running)).sent, [['/big']]);
-  });
 
 test('folders: .DS_Store becomes no config, and one that 0.5.0 has made replaces no task', async (t) => {
   const directory = checkout(t, { 'init/1.sql': '1', 'init/.DS_Store': '1' });

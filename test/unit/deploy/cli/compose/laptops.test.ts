@@ -1,7 +1,6 @@
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { fingerprintOf, list, topOf } from '#deploy/cli/compose/folders/entries.ts';
 import { ownerRuleOf } from '#deploy/cli/compose/folders/owners.ts';
 import { portableRecipe, sourcesReader } from '#deploy/cli/stack/build/sources.ts';
 import { normalTaskOf } from '#manager/orchestrator/normal-spec.ts';
@@ -79,23 +78,6 @@ test('laptops: CRLF stays if it is committed, asked for, or in an untracked file
   writeFileSync(join(directory, 'conf/c'), 'a\r\n');
   const { stack } = await deployed(directory, { conf: { read_only: true } });
   t.like(stack.Configs, Array(3).fill({ Data: btoa('a\r\n') }));
-});
-
-test('laptops: a folder that 0.5.0 has sent as it is on the disk keeps its image', async (t) => {
-  const origin = originOf(t);
-  for (const laptop of ['umask 077', 'a drive of Windows', 'the Finder'] as const) {
-    const directory = cloneAs(laptop, origin, checkout(t));
-    const { stack, uploads } = await deployed(directory, { app: {} });
-    const { entries } = list([topOf(join(directory, 'app')) ?? []].flat(), {
-      hollow: new Set(),
-      hasDesktopFiles: true,
-    });
-    const image = uploads[0]?.image ?? '';
-    const former = image.replace(/:.*/, `:${entries.length - 1}-${fingerprintOf(entries)}`);
-    const running = stateOf(JSON.parse(JSON.stringify(stack).replace(image, former)));
-    t.not(former, image);
-    t.like((await deployed(directory, { app: {} }, running)).uploads, [{ image: former }], laptop);
-  }
 });
 
 test('laptops: a copy without Git and with another umask changes nothing that runs', async (t) => {
