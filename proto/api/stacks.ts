@@ -151,7 +151,7 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
 export type NoticeLevel = 'broken' | 'warning' | 'note' | 'detail';
 
 /** The level of one of the texts in `Warnings`. */
-export interface Notice {
+interface Notice {
   readonly Level: NoticeLevel;
   readonly Text: string;
 }
