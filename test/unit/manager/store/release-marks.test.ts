@@ -1,7 +1,7 @@
 import test from 'ava';
 import { isOlder, PREVIOUS_VERSION } from '#proto/types/version.ts';
-import { readFiles } from '#test/run/files.ts';
-import { PREVIOUS_RELEASE } from '#test/support/releases.ts';
+import { readFiles } from '../../../run/files.ts';
+import { PREVIOUS_RELEASE } from '../../../support/releases.ts';
 
 /*
  * Only the previous release can run beside this one. A mark or gate that it satisfies has no effect any more: delete it, with
