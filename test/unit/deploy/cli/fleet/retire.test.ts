@@ -24,7 +24,18 @@ const NOTHING: Holdings = {
 };
 const copiesOf = (more: object): OnlyCopy[] => onlyCopiesOf({ ...NOTHING, ...more });
 const followed = (more: object) => ({
-  volumes: [{ Name: 'db', State: 'ready', Followed: true, NodeID: 'n2', Copies: [], Settings: {}, ...more }],
+  volumes: [
+    {
+      Name: 'db',
+      State: 'ready',
+      Followed: true,
+      NodeID: 'n2',
+      Copies: [],
+      Losses: [],
+      Settings: {},
+      ...more,
+    },
+  ],
 });
 const local = (Name: string, more = {}) => ({
   localVolumes: [{ Name, Driver: 'local', Mountpoint: `/v/${Name}`, ...more }],
