@@ -3,6 +3,7 @@ import { booleanField, decodeBody, listField, objectField, textField } from '#pr
 import type { BaseJson, StackPlanView } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
+import { mayTake } from '#proto/http/access.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
@@ -15,7 +16,7 @@ import type { ClusterApiModules } from '../../api/manager.ts';
 import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
-import type { StoreView } from '../../store/view.ts';
+import { type StoreView, wholeOf } from '../../store/view.ts';
 import { refuseProblems } from '../control/deployments.ts';
 import { withAllowedLoopbackPorts } from '../control/loopback-ports.ts';
 import { baselineOf, overtakenProblems } from '../control/overtaken.ts';
@@ -126,10 +127,19 @@ function projectOfPreview(view: StoreView, stack: string, caller: Caller): strin
   return buildProjectFor(view, stack, caller) ?? ofAdministrator();
 }
 
+function hasClosedProjects(view: StoreView, caller: Caller): boolean {
+  const projects = [DEFAULT_PROJECT, ...[...wholeOf(view).projects.all()].map(({ id }) => id)];
+  return projects.some((project) => !mayTake(caller, 'deploy', project));
+}
+
 async function stackRequestOf(view: StoreView, request: ApiRequest): Promise<StackRequest> {
   const wanted = decodeStackRequest(request.ref, await request.json<unknown>());
   return wanted.preview
-    ? { ...wanted, project: projectOfPreview(view, wanted.stack, request.caller) }
+    ? {
+        ...wanted,
+        project: projectOfPreview(view, wanted.stack, request.caller),
+        hasClosedProjects: hasClosedProjects(view, request.caller),
+      }
     : wanted;
 }
 

@@ -41,7 +41,7 @@ export function checkPreviewSecrets(
   const prefix = sharedPrefixOf(preview);
   const ofProduction = secretsOfProduction(wholeOf(view), stack);
   const readable = ofProduction.filter((secret) => isReadable(view, secret));
-  const readsAll = readable.length === ofProduction.length;
+  const readsAll = !request.hasClosedProjects && readable.length === ofProduction.length;
   const byValue = Map.groupBy(readable, trimmedValueOf);
   const uses = specs.flatMap((spec) => usesOf(view, spec));
   for (const [name, all] of Map.groupBy(uses, (use) => use.name)) {

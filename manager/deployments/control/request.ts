@@ -47,6 +47,8 @@ export interface StackRequest {
   readonly sharedSecrets?: readonly string[];
   /** The names of a preview's secrets whose source is not that of production. */
   readonly ownSecrets?: readonly string[];
+  /** The caller may not read the secrets of some project. Only previews need it. */
+  readonly hasClosedProjects?: boolean;
   /** The project that has the stack, or would get it. Only previews need it. */
   readonly project?: string;
   readonly settings: Pick<

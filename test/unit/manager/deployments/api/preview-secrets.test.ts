@@ -110,3 +110,9 @@ test('preview: production is found under any name, and other previews are not pr
   }
   t.regex(await lab.refusal(BOB, 'POST', `${path}/deployments`, ofPay('live')), /may not read/);
 });
+
+test('preview: who may not read some project declares each secret, although no stack exists', async (t) => {
+  await using lab = await ProjectLab.open();
+  t.regex((await problemsOf(lab, BOB, previewWith('test'))).join(), /may not read/);
+  t.deepEqual(await problemsOf(lab, BOB, previewWith('test', OWN)), []);
+});
