@@ -133,7 +133,8 @@ async function readModel(
   if (model === undefined)
     throw unreadable(
       decrypted.hide((await unreadableEnvFile(files)) ?? explained(error, files)),
-      findings.problems,
+      // A variable may be missing because a preview has skipped .env.
+      [...findings.problems, ...(opts.preview ? findings.warnings : [])],
     );
   requireText(model, findings);
   return { model, all, warnings, UnsetVariables };

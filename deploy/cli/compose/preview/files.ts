@@ -1,5 +1,5 @@
-import { lstatSync, readdirSync, statSync } from 'node:fs';
-import { isAbsolute, join } from 'node:path';
+import { lstatSync, readdirSync, realpathSync, statSync } from 'node:fs';
+import { isAbsolute, join, relative } from 'node:path';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import type { Findings, Report } from '#proto/text/deployment-problems.ts';
 import { isDesktopFile } from '#proto/types/volumes/folders.ts';
@@ -75,7 +75,7 @@ function checkPath(project: Project, { key, path, isTracked }: Checked, { refuse
   if (!isTracked(nameOf(path), stats)) {
     const rule = 'a preview gets only files that Git tracks';
     if (stats.isDirectory()) warn(key, `${shown} is empty, because ${rule}, and Git tracks none in it`);
-    else refuse(key, `${rule}, and ${shown} is not one: replace it in compose.preview.yaml, or "git add" it`);
+    else refuse(key, `${rule}, and ${untrackedText(project, path)}`);
     return;
   }
   const lacking = stats.isDirectory() ? [...untrackedIn(nameOf(path), isTracked)] : [];
@@ -83,6 +83,15 @@ function checkPath(project: Project, { key, path, isTracked }: Checked, { refuse
   const names = lacking.slice(0, NAMED_MAX).map((each) => shownPath(project, decodeFileName(each)));
   const more = lacking.length > NAMED_MAX ? ` and ${lacking.length - NAMED_MAX} more` : '';
   warn(key, `the preview does not get ${names.join(', ')}${more}, which Git does not track`, 'note');
+}
+
+/** Names the file that Git would have to track, which for a path through a link is its target. */
+function untrackedText(project: Project, path: string): string {
+  const [directory, target] = [realpathSync.native(project.directory), realpathSync.native(path)];
+  const [shown, remedy] = [shownPath(project, path), 'replace it in compose.preview.yaml, or "git add"'];
+  if (target === path || relative(directory, target) === relative(project.directory, path))
+    return `${shown} is not one: ${remedy} it`;
+  return `${shown} leads to ${shownPath({ directory }, target)}, which is not one: ${remedy} that target`;
 }
 
 /** Yields paths in latin1 form. A folder stands for all in it. */

@@ -33,7 +33,7 @@ export function withPreviewServices(model: ComposeModel, opts: LoadOpts, finding
   if (!hasRoutes)
     warn(
       '',
-      'the preview has no address, because it publishes no ports: give a service the label shoal.http.host=$SHOAL_PREVIEW_HOST in compose.preview.yaml',
+      'the preview has no address, because no service has a route, and Shoal drops the published ports of previews: give a service the label shoal.http.host=$SHOAL_PREVIEW_HOST in compose.preview.yaml',
     );
   else if (preview.domain === undefined)
     throw refused(

@@ -175,6 +175,16 @@ x-shoal-shared-secrets: [pip]`;
       ...['env_file ./env.private', 'build.secrets npm'],
     ],
   );
+  t.regex(problems[1]?.Message ?? '', /\.\/a\.private is not one/);
+  t.regex(problems[3]?.Message ?? '', /\.\/link leads to \.\/a\.private, which is not one/);
+});
+
+test('preview: says that it has skipped .env and dropped the ports', async (t) => {
+  const compose = `services: {web: {image: web, ports: ["8080:80"], environment: {A: "$\{DBPW:?}"}}}`;
+  const cwd = writeProject(t, { 'compose.yaml': compose, '.env': 'DBPW=live' });
+  await t.throwsAsync(loadPreview(cwd), { message: /DBPW.*does not read \.\/\.env/s });
+  const { warnings } = await loadPreview(cwd, { DBPW: 'test' });
+  t.regex(JSON.stringify(warnings), /no service has a route, and Shoal drops the published ports/);
 });
 
 test("project's name: is that of Compose, without running it", async (t) => {
