@@ -8,7 +8,9 @@ import type { Project, Quota } from '#proto/types/access/project.ts';
 import { DEFAULT_PROJECT, type Rights } from '#proto/types/access/rights.ts';
 import type { Stored } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { checkProjectPolicy } from '../../orchestrator/policy/grants.ts';
+import { isEmpty } from '../../orchestrator/volumes/records.ts';
 import { hostsOverlap, parseHost, parsePorts, portsOverlap } from '../../projects/addresses.ts';
 import { type Adopted, adopt } from '../../projects/adoption.ts';
 import { ROW_KINDS } from '../../projects/names.ts';
@@ -108,6 +110,12 @@ export class Projects {
         `remove them, or move them with "shoal project update ${DEFAULT_PROJECT}"`,
       );
       refuseRemoval(name, holdersOf(view, name), 'take their roles in it away');
+      // Only the rows of removed volumes are left, which tell clients how the removal has ended.
+      refuseRemoval(
+        name,
+        volumesOf(view, name).map(({ id }) => `the record of the removed volume ${id}`),
+        'wait a minute, and try again',
+      );
       const owners = [...view.owners.all()].filter(({ project }) => project === name);
       // Their specs would pass to the default project.
       const deployments = [...view.deployments.all()].filter(
@@ -217,19 +225,24 @@ function refuseAddressOfLogins({ accessPorts }: StoreView, { hosts = [], ports =
     );
 }
 
+function volumesOf(view: StoreView, project: string): Volume[] {
+  return [...view.volumes.all()].filter(({ id }) => projectOfName(view, 'volume', id) === project);
+}
+
 function objectsOf(view: StoreView, project: string): string[] {
-  const isOwn = (kind: 'stack' | 'volume', name: string): boolean =>
-    projectOfName(view, kind, name) === project;
+  const isOwn = (stack: string): boolean => projectOfName(view, 'stack', stack) === project;
   return [
     ...ROW_KINDS.flatMap((kind) =>
       [...view[`${kind}s`].all()]
         .filter((row) => projectOf(view, kind, row) === project)
         .map(({ spec }) => `${kind} ${spec.name}`),
     ),
-    ...[...view.volumes.all()].filter(({ id }) => isOwn('volume', id)).map(({ id }) => `volume ${id}`),
-    ...[...view.stacks.all()].filter(({ id }) => isOwn('stack', id)).map(({ id }) => `stack ${id}`),
+    ...volumesOf(view, project)
+      .filter((volume) => !isEmpty(volume))
+      .map(({ id }) => `volume ${id}`),
+    ...[...view.stacks.all()].filter(({ id }) => isOwn(id)).map(({ id }) => `stack ${id}`),
     ...[...view.deployments.unfinished.all()]
-      .filter(({ stack }) => isOwn('stack', stack))
+      .filter(({ stack }) => isOwn(stack))
       .map(({ stack }) => `a deployment of stack ${stack}`),
   ];
 }

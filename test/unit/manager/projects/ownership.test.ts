@@ -190,6 +190,9 @@ test('rm: waits for the objects and members of a project, and leaves nothing of 
   await lab.settle();
   t.regex(await remove(), /still has user ann/);
   lab.store.write([{ kind: 'delete', table: 'user', id: 'ann' }]);
+  lab.store.write([{ kind: 'putVolume', volume: { id: 'cart_data', users: [], copies: [], outcomes: [] } }]);
+  t.regex(await remove(), /record of the removed volume cart_data: wait a minute/);
+  lab.store.write([{ kind: 'delete', table: 'volume', id: 'cart_data' }]);
   await lab.must(ADMINISTRATOR, 'DELETE', '/shoal/projects/shop');
   t.deepEqual([lab.view.owners.size, lab.view.deployments.size], [0, 0]);
   t.regex(await lab.refusedService(ANN, spec('web')), /^403 project shop does not exist/);
