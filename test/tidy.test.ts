@@ -99,6 +99,8 @@ const MODULES: Readonly<Record<string, Module>> = {
     'manager/control/certificates',
     'manager/volumes',
     'manager/deployments/history',
+    'manager/projects',
+    'manager/access/login',
   ),
   'manager/observe/alerts/plan': rules('manager/observe/status/problems'),
   'manager/observe/feed': { packages: ['ws'] },

@@ -90,11 +90,19 @@ export function seesCommands({ rights }: Caller, project: string): boolean {
 /** Returns the refusal of `what`, which needs an action that the caller may not take. It says how to get that right. */
 export function lackOfRight(caller: Caller, action: Action, what: string, project?: string): ShoalError {
   const where = project === undefined ? '' : ` in project ${project}`;
-  const remedy = remedyOf(caller, action, project);
+  const remedy = remedyOfLoss(caller, action, project) ?? remedyOf(caller, action, project);
   return new ShoalError(
     'FORBIDDEN',
     `${what} needs the right "${action}", which ${caller.name} lacks${where}. ${remedy}`,
   );
+}
+
+/** Returns undefined unless the caller has lost this right with its maker. */
+function remedyOfLoss(caller: Caller, action: Action, project?: string): string | undefined {
+  if (caller.loss === undefined) return undefined;
+  const { maker, granted } = caller.loss;
+  if (!mayTake({ ...caller, rights: granted }, action, project)) return undefined;
+  return `Its maker ${maker} no longer has that right. An administrator can run "shoal user hand-over ${maker} USER"`;
 }
 
 function remedyOf(caller: Caller, action: Action, project = likelyProjectOf(caller)): string {

@@ -14,6 +14,7 @@ export const PROBLEM_KINDS = [
   'unhealthy',
   'no-traffic',
   'login-refused',
+  'socket-limited',
   'server-errors',
   'rolled-back',
   'job-failed',

@@ -8,7 +8,7 @@ import type { Stored } from '#proto/types/objects.ts';
 import { makerOfCredential, tokenOf } from '../../projects/makers.ts';
 import type { StoreView } from '../../store/view.ts';
 import { externalRights } from './external-rights.ts';
-import { limitedByMaker } from './maker-rights.ts';
+import { limitedByMaker, lossOf } from './maker-rights.ts';
 
 /* Finds the caller that a credential stands for. Nothing is cached, so a change of the store applies to the next request. */
 
@@ -49,7 +49,10 @@ export function credentialOf(
 export function callerOf(view: StoreView, credential: NewCredential, address: string): Caller | undefined {
   const { id, name, project } = credential;
   const rights = rightsOf(view, credential);
-  return rights && { name, credential: id, address, rights, ...(project !== undefined && { project }) };
+  if (rights === undefined) return undefined;
+  const token = tokenOf(view, credential);
+  const loss = token?.rights && lossOf(token.rights, rights, makerOfCredential(view, token));
+  return { name, credential: id, address, rights, ...(project !== undefined && { project }), ...loss };
 }
 
 export function rightsOf(view: StoreView, credential: NewCredential): Rights | undefined {

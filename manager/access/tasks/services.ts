@@ -18,7 +18,7 @@ import { freshView } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import { makerOfSocket, socketSpecOf } from '../../projects/makers.ts';
 import type { StoreView } from '../../store/view.ts';
-import { limitedByMaker } from '../login/maker-rights.ts';
+import { limitedByMaker, lossOf } from '../login/maker-rights.ts';
 
 /* What a manager does for the routes of single nodes, and for the sockets of tasks (proto/relay.proto). */
 
@@ -114,7 +114,14 @@ export function taskCallerOf(view: StoreView, claim: TaskClaim): Caller | undefi
   const rights = socket && limitedByMaker(view, socket.rights, socket.maker);
   if (socket === undefined || rights === undefined) return undefined;
   const { service, project } = socket;
-  const caller = { name: TASK_CALLER_PREFIX + service, credential: claim.taskId, address: '', rights };
+  const loss = lossOf(socket.rights, rights, socket.maker);
+  const caller = {
+    name: TASK_CALLER_PREFIX + service,
+    credential: claim.taskId,
+    address: '',
+    rights,
+    ...loss,
+  };
   return hasRole(rights, 'viewer', project) ? { ...caller, project } : caller;
 }
 

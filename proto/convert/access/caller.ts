@@ -1,5 +1,5 @@
 import type * as wire from '../../gen/shoal.ts';
-import type { Caller } from '../../types/access/caller.ts';
+import type { Caller, RightsLoss } from '../../types/access/caller.ts';
 import type { Grant, Rights, Role } from '../../types/access/rights.ts';
 import { flag, list, messageConverter, optional, text, word } from '../shape.ts';
 
@@ -20,4 +20,5 @@ export const caller = messageConverter<Caller, wire.Caller>('caller', {
   address: text,
   rights,
   project: optional(text),
+  loss: optional(messageConverter<RightsLoss, wire.RightsLoss>('loss', { maker: text, granted: rights })),
 });

@@ -14,4 +14,12 @@ export interface Caller {
   readonly rights: Rights;
   /** The project of new objects, if the credential names one. */
   readonly project?: string;
+  /** Present if a token or socket has lost rights with its maker. It only explains refusals. */
+  readonly loss?: RightsLoss;
+}
+
+export interface RightsLoss {
+  readonly maker: string;
+  /** The rights that the token or socket was made with. */
+  readonly granted: Rights;
 }

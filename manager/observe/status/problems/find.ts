@@ -31,6 +31,7 @@ import { withRestoreTests } from './restore-tests.ts';
 import { restoredProblems } from './restored.ts';
 import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
 import { serviceProblems } from './services.ts';
+import { socketProblemOf } from './sockets.ts';
 import { managersBackupProblemOf, repositoryProblems, volumeProblems } from './volumes.ts';
 
 /**
@@ -87,7 +88,14 @@ function problemsOfService(context: ProblemContext, service: Service): Problem[]
     .flat()
     .map((problem) => withDeployment(context, service, withRefusedLogin(state, problem)));
   const killed = oomProblemOf(state, context.nowMs) ?? [];
-  return [named, killed, dueJobProblemOf(state) ?? [], updateProblemOf(context, service) ?? []].flat();
+  const socket = socketProblemOf(context.view, service) ?? [];
+  return [
+    named,
+    killed,
+    socket,
+    dueJobProblemOf(state) ?? [],
+    updateProblemOf(context, service) ?? [],
+  ].flat();
 }
 
 /** A node that is drained or was removed has no problem, so its effects stand alone. */

@@ -1,11 +1,15 @@
 import test from 'ava';
 import { withChainedMakers } from '#manager/access/login/holdings.ts';
 import { taskCallerOf } from '#manager/access/tasks/services.ts';
+import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { makerOfSocket, socketKeyOf } from '#manager/projects/makers.ts';
+import { scopedView } from '#manager/projects/scoped-view.ts';
 import type { CodeView, HoldingView } from '#proto/api/access.ts';
-import { ADMINISTRATOR } from '#proto/http/access.ts';
+import { caller as converter } from '#proto/convert/access/caller.ts';
+import { type Action, ADMINISTRATOR, lackOfRight } from '#proto/http/access.ts';
 import { rolesText } from '#proto/text/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { callerOf } from '#test/support/routes.ts';
 import { placeTask } from '#test/support/store-changes.ts';
 import { SELF } from '../../api/lab.ts';
 import { ProjectLab, spec } from '../../projects/lab.ts';
@@ -189,4 +193,36 @@ test('a deployment gives its maker to the sockets whose code it changes, and to 
   );
   t.deepEqual(makers.sort(), ['cart_changed unix:bob', 'cart_same unix:ann']);
   t.true([...lab.view.services.all()].every((row) => lab.view.owners.get(socketKeyOf(row.spec))));
+});
+
+test('a refusal names the maker if the right was lost with the maker, also on another node', async (t) => {
+  await using lab = await open();
+  const ann = await administrator(lab, 'ann');
+  const login = await lab.callerBy({ Token: (await token(lab, 'ci', ann)).Code });
+  const { asCaller } = await socket(lab, 'tool', ann);
+  await lab.must('POST', '/users/ann/roles', { Administrator: false });
+  const refusal = (caller: Caller | undefined, action: Action): string =>
+    lackOfRight(converter.fromWire(converter.toWire(caller as Caller)), action, 'it').message;
+  const handOver = /maker ann .*"shoal user hand-over ann USER"/;
+  t.regex(refusal(asCaller(), 'deploy'), handOver);
+  t.regex(refusal(lab.current(login.credential), 'administer'), handOver);
+  t.regex(refusal(asCaller(), 'exec'), /the label shoal\.api=operator/, 'the socket never had this right');
+});
+
+test('status: reports a socket that has lost rights with its maker, until it is handed over', async (t) => {
+  await using lab = await open();
+  await administrator(lab, 'bob');
+  await socket(lab, 'tool', await administrator(lab, 'ann'));
+  const viewer = callerOf('vic', { default: 'viewer' });
+  const reported = (): string[] =>
+    findProblems({ view: scopedView(lab.api.view, viewer, 'view'), nowMs: 0 })
+      .filter(({ kind }) => kind === 'socket-limited')
+      .map(({ level, subject, next }) => `${level} ${subject.name}: ${next}`);
+  t.deepEqual(reported(), []);
+  await lab.must('POST', '/users/ann/roles', { Administrator: false, ...inDefault('viewer') });
+  t.deepEqual(reported(), ['warning tool: shoal user hand-over ann USER']);
+  await lab.must('DELETE', '/users/ann');
+  t.deepEqual(reported(), ['error tool: shoal user hand-over ann USER']);
+  await lab.must('POST', '/users/ann/hand-over', { To: 'bob' });
+  t.deepEqual(reported(), []);
 });
