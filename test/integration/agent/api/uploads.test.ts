@@ -57,9 +57,9 @@ function before(client: Transport, number: number, act: () => Promise<unknown>):
   };
 }
 
-test('upload: only the layers that no image of the node has are sent', async (t) => {
+test('upload: only the layers that no image of the project, and no shared one, has are sent', async (t) => {
   const { store, client } = await openNode(t);
-  await makeImage(store, { files: [{ name: 'base', content: 'base' }], name: 'base' });
+  await makeImage(store, { files: [{ name: 'base', content: 'base' }], name: 'shoal.internal/base' });
   const first = await send(savedImage(t, ['base', 'libs', 'one']), client);
   t.regex(first.note ?? '', /^sent 2 of 3 layers/);
   t.deepEqual(await send(savedImage(t, ['base', 'libs', 'one']), client), {

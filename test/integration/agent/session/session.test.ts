@@ -8,6 +8,7 @@ import { openDialer } from '#proto/rpc/client.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Cluster, Node } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
 import {
   joinInto,
   openTestCluster,
@@ -276,8 +277,10 @@ test('join: a node that missed the reply joins again with the same id', async (t
   const key = newPrivateKey();
   const token = joinToken(cluster.cluster(), 'worker');
   const client = dialer.client('Ca', addr, 'anyone');
-  const first = await client.issueCertificate({ csr: await signingRequest(key), token });
-  const second = await client.issueCertificate({ csr: await signingRequest(key), token });
+  const join = async () =>
+    await client.issueCertificate({ csr: await signingRequest(key), token, release: SHOAL_VERSION });
+  const first = await join();
+  const second = await join();
   t.is(first.nodeId, second.nodeId);
   t.is(cluster.at.store.view().nodes.size, 2);
 });
