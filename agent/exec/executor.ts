@@ -21,6 +21,9 @@ export interface TaskContext {
   readonly networks: readonly NetworkInfo[];
 }
 
+/** Takes the reason for a delay, and undefined when the delay ends. */
+export type Explain = (reason: string | undefined) => void;
+
 export type TaskKey = AssignedTask['id'];
 
 /** The part of a task's status that the executor provides: container, addresses, ports. */
@@ -41,14 +44,14 @@ export interface TaskExit {
  * old one. After a TemporaryError the call is repeated; any other error ends the task.
  */
 export interface TaskController {
-  /** Pulls the image and creates the container. Calls `explain` with the reason for a delay, and undefined when it ends. */
-  prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void>;
+  /** Pulls the image and creates the container. */
+  prepare(signal: AbortSignal, explain?: Explain): Promise<void>;
   /**
    * Starts the container and runs its hooks. Resolves when it is healthy and listens on its service's ports, or has exited with code 0;
    * throws if it fails before. While it does not listen, `explain` is called with the reason. If it still does not
    * listen at the end of the waiting time, resolves with that reason.
    */
-  start(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<string | undefined>;
+  start(signal: AbortSignal, explain?: Explain): Promise<string | undefined>;
   /** Resolves when the process has exited. Stops a container that is unhealthy for too long. Calls `changed` when `info` changes. */
   wait(signal: AbortSignal, changed?: () => void): Promise<TaskExit>;
   /**

@@ -15,6 +15,7 @@ import type { NodeInstances } from '../../core/networks/node-instances.ts';
 import type { NodeNetwork } from '../../core/networks/node-network.ts';
 import { exitError } from '../../task/status.ts';
 import {
+  type Explain,
   type RunInfo,
   type TaskContext,
   type TaskController,
@@ -42,8 +43,6 @@ import type { TaskFiles } from './task-files.ts';
 
 /** The pause before a first start is checked again for its ports. */
 const RETRY_MS = 5_000;
-
-type Explain = (reason: string | undefined) => void;
 
 export interface ContainerControllerModules {
   readonly clock: Clock;
@@ -100,6 +99,7 @@ export class ContainerController implements TaskController {
     const { images, containers, claims, instances, folders } = this.#modules;
     // Fails before the image is fetched if a secret or config is missing or invalid.
     this.#memoryInputs();
+    await this.#reach.untilEnforceable(signal, explain);
     const { container } = this.#context.revision.task;
     const { image, registryAuth } = container;
     await imageThere(image, images.ensure(image, registryAuth, signal, undefined, explain));

@@ -2,8 +2,10 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ALL_PORTS, type Reach } from '#proto/types/reach.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { REACH_SETTINGS, SWARM_REACH_SETTINGS } from '#proto/types/settings/reach-table.ts';
+import type { TaskSpec } from '#proto/types/specs.ts';
+import { isLocalDriver, mountedKindOf } from '#proto/types/volumes/driver-options.ts';
 import type { ContainerSummary, Containers } from '../../core/engine.ts';
-import type { TaskContext } from '../executor.ts';
+import type { Explain, TaskContext } from '../executor.ts';
 
 const RETRY_MS = 1_000;
 /** The packets of these drivers' networks do not pass the node's rules for containers. */
@@ -35,26 +37,41 @@ export class ContainerReach {
     if (id !== undefined) this.#modules.containers.setReach(id, reach).catch(() => undefined);
   }
 
-  /** Resolves when the container will have its reach from its first packet. Waits while the node could not enforce that. */
-  async beforeStart(id: string, explain: (reason: string) => void, signal: AbortSignal): Promise<void> {
-    const { clock, containers } = this.#modules;
-    for (;;) {
-      const reason = whyUnenforceable(this.#context.networks, this.#reach);
-      if (reason === undefined) break;
-      explain(reason);
-      await clock.sleep(RETRY_MS, signal);
+  /** Waits while the node could not enforce the task's reach. Even creating a container mounts its volumes. */
+  async untilEnforceable(signal: AbortSignal, explain?: Explain): Promise<void> {
+    const why = (): string | undefined => whyUnenforceable(this.#context, this.#reach);
+    for (let reason = why(); reason !== undefined;) {
+      explain?.(reason);
+      await this.#modules.clock.sleep(RETRY_MS, signal);
+      reason = why();
+      if (reason === undefined) explain?.(undefined);
     }
-    if (this.#reach !== undefined) await containers.setReach(id, this.#reach);
+  }
+
+  /** Resolves when the container will have its reach from its first packet. */
+  async beforeStart(id: string, explain: Explain, signal: AbortSignal): Promise<void> {
+    await this.untilEnforceable(signal, explain);
+    if (this.#reach !== undefined) await this.#modules.containers.setReach(id, this.#reach);
   }
 }
 
-function whyUnenforceable(networks: TaskContext['networks'], reach: Reach = {}): string | undefined {
-  const { name } = networks.find(({ driver }) => UNFILTERED_DRIVERS.includes(driver)) ?? {};
-  if (name === undefined) return undefined;
-  if (reach.isClosed)
-    return `network ${name} leads out of this trial cluster: to allow that, run "shoal cluster update --label-add ${SWARM_REACH_SETTINGS.isTrialOpen.label}=true"`;
-  return (
-    reach.nodePorts &&
-    `network ${name} leads to all ports of the nodes: to allow that in a preview or trial, give the service the label ${REACH_SETTINGS.reachedNodePorts.label}=${ALL_PORTS}`
-  );
+function whyUnenforceable({ networks, revision }: TaskContext, reach: Reach = {}): string | undefined {
+  const unfiltered = networks.find(({ driver }) => UNFILTERED_DRIVERS.includes(driver));
+  const network = unfiltered && `network ${unfiltered.name}`;
+  const wayOut = reach.isClosed && (network ?? connectionOfNode(revision.task));
+  if (wayOut)
+    return `${wayOut} leads out of this trial cluster: remove it from the service, or run "shoal cluster update --label-add ${SWARM_REACH_SETTINGS.isTrialOpen.label}=true"`;
+  if (network === undefined || reach.nodePorts === undefined) return undefined;
+  return `${network} leads to all ports of the nodes: to allow that in a preview or trial, give the service the label ${REACH_SETTINGS.reachedNodePorts.label}=${ALL_PORTS}`;
+}
+
+/** Names something for which the node, not the container, would connect to another machine. */
+function connectionOfNode({ container, logDriver }: TaskSpec): string | undefined {
+  const remote = container.mounts?.find(({ volume }) => {
+    const { name, options = {} } = volume?.driver ?? {};
+    return !isLocalDriver(name) || mountedKindOf(options) === 'remote';
+  });
+  if (remote !== undefined) return `the volume at ${remote.target}`;
+  const address = logDriver?.options?.['syslog-address'];
+  return address && !address.startsWith('unix') ? 'the log option syslog-address' : undefined;
 }

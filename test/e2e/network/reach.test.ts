@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -25,6 +26,14 @@ async function serveOutside(cluster: E2eCluster) {
   await once(server, 'listening');
   const url = `${host}:${(server.address() as AddressInfo).port}`;
   return { host, url, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+}
+
+async function collectLines(host: string) {
+  const lines: string[] = [];
+  const socket = createSocket('udp4', (line) => lines.push(line.toString())).bind(0, host);
+  await once(socket, 'listening');
+  const address = `${host}:${socket.address().port}`;
+  return { address, lines, [Symbol.asyncDispose]: () => socket[Symbol.asyncDispose]() };
 }
 
 function fetching(url: string): string {
@@ -148,6 +157,10 @@ releaseTest('reach: a trial cluster has no way out until it is opened or becomes
     await buildWebImage(cluster, 'm1', '1');
     await create(cluster, 'mail');
     await create(cluster, 'agent', '--network=host');
+    await using syslog = await collectLines(outside.host);
+    const logging = ['--log-driver=syslog', `--log-opt=syslog-address=udp://${syslog.address}`];
+    await create(cluster, 'logger', ...logging, '--entrypoint=sh -c "echo begun; sleep 1d"');
+    await waitFor('production sends its line', () => syslog.lines.length === 1);
     const [repository, password] = [join(cluster.folder, 'repository'), join(cluster.folder, 'password')];
     writeFileSync(password, 'secret');
     const shoal = (command: string) => cluster.shoal('m1', command.split(' '));
@@ -165,12 +178,14 @@ releaseTest('reach: a trial cluster has no way out until it is opened or becomes
         async () => (await fetchFrom(cluster, mail, outside.url)) === answer,
       );
     t.is(await fetchFrom(cluster, mail, outside.url), NOTHING);
-    await waitFor('the task in the host network waits', async () =>
-      /leads out of this trial/.test(
-        await cluster.docker('m1', 'service', 'ps', '--no-trunc', '--format={{json .}}', 'agent'),
-      ),
-    );
-    t.is((await cluster.lines('m1', 'ps', '-q')).length, 1);
+    for (const service of ['agent', 'logger'])
+      await waitFor(`the task of ${service} waits`, async () =>
+        /leads out of this trial/.test(
+          await cluster.docker('m1', 'service', 'ps', '--no-trunc', '--format={{json .}}', service),
+        ),
+      );
+    t.is((await cluster.lines('m1', 'ps', '-aq')).length, 1);
+    t.is(syslog.lines.length, 1);
     await shoal('swarm update --label-add shoal.trial.open=true');
     await gets('outside');
     await shoal('swarm update --label-rm shoal.trial.open');
@@ -178,5 +193,6 @@ releaseTest('reach: a trial cluster has no way out until it is opened or becomes
     await shoal('swarm end-trial --yes');
     await gets('outside');
     await containerOf(cluster, 'agent');
+    await waitFor('the former trial sends its line', () => syslog.lines.length === 2);
   });
 });
