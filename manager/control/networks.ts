@@ -8,7 +8,7 @@ import { isPredefined, type NetworkSpec, networkIdsOf, PREDEFINED_LABEL } from '
 import { checkAddressing } from '../allocator/networks.ts';
 import { isOverlay } from '../orchestrator/endpoints.ts';
 import { hasTasksOn, networkRemoval } from '../orchestrator/network-tasks.ts';
-import { switchedOn, withWireguard } from '../orchestrator/nodes/wireguard.ts';
+import { firstObstacle, isSwitching, switchedOn, withWireguard } from '../orchestrator/nodes/wireguard.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import { type Store, type StoreView, wholeOf } from '../store/view.ts';
 import { requireCluster } from './cluster.ts';
@@ -60,7 +60,7 @@ export class Networks {
 
   /**
    * Makes every node replace its WireGuard key, because all networks share the tunnel. Throws INVALID_ARGUMENT if the network is
-   * not encrypted.
+   * not encrypted, and FAILED_PRECONDITION unless all tunnels work: a node that cannot learn the new keys would be cut off.
    */
   rotateKeys(ref: string): Promise<NetworkId> {
     const { store } = this.#modules;
@@ -68,8 +68,12 @@ export class Networks {
       const { id, spec, encryption } = findNetwork(store.view(), ref);
       if (encryption === undefined) throw invalid(`network ${spec.name} is not encrypted`);
       const cluster = requireCluster(store.view());
-      const { keyRotations = 0, ...settings } = switchedOn(cluster.wireguard);
-      await store.update(withWireguard(cluster, { ...settings, keyRotations: keyRotations + 1 }));
+      const current = switchedOn(cluster.wireguard);
+      const why = firstObstacle(store.view(), current) ?? (isSwitching(current) && 'WireGuard is not on yet');
+      if (why) throw refused(`cannot rotate the keys until the tunnels of all nodes work: ${why}`);
+      await store.update(
+        withWireguard(cluster, { ...current, keyRotations: (current.keyRotations ?? 0) + 1 }),
+      );
       return id;
     });
   }
@@ -134,9 +138,19 @@ function checkNetworkSpec(spec: NetworkSpec): void {
       `label ${INTERNAL_LABEL} is for predefined internal networks and cannot be applied by users`,
     );
   checkDriver(spec);
+  if (isOverlay({ spec })) checkOverlayOptions(spec);
   if (ipam?.driver !== undefined && ipam.driver !== 'default') throw invalid('invalid IPAM specified');
   if (ingress && ENCRYPTED_OPTION in (options ?? {})) throw notYet(name, 'encrypted ingress networks are');
   if (ingress && attachable) throw invalid('ingress network cannot be attachable');
+}
+
+/** All of Docker's other options have names with dots. A mistyped `encrypted` must not give a network in clear text. */
+function checkOverlayOptions({ name, options = {} }: NetworkSpec): void {
+  const unknown = Object.keys(options).find((option) => option !== ENCRYPTED_OPTION && !option.includes('.'));
+  if (unknown !== undefined)
+    throw invalid(
+      `network ${name}: unknown option "${unknown}": expected "${ENCRYPTED_OPTION}", or a full name such as com.docker.network.driver.mtu`,
+    );
 }
 
 function checkDriver({

@@ -288,6 +288,6 @@ export const SERVICE_ROUTES = {
   'POST /secrets/{id}/rotate': operation<{ body: { Data: string }; reply: RotatedView }>('deploy'),
   /** Replaces the `Data` of a config, and updates the services that use it. */
   'POST /configs/{id}/rotate': operation<{ body: { Data: string }; reply: RotatedView }>('deploy'),
-  /** Makes all nodes replace their WireGuard keys. The network must be encrypted. */
+  /** Makes all nodes replace their WireGuard keys. The network must be encrypted, and all tunnels must work. `GET /shoal/wireguard` shows the progress. */
   'POST /networks/{id}/rotate-keys': operation<{ reply: { Id: string } }>('administer'),
 };

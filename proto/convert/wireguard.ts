@@ -9,6 +9,9 @@ import type {
 import { flag, id, list, messageConverter, optional, since, text, uint32, word } from './shape.ts';
 
 const stage = word<WireguardStage>('stage of WireGuard', { accept: true, send: true, require: true });
+const keyRotations = optional(
+  since({ release: '0.7.0', what: 'rotations of the keys of WireGuard' }, uint32),
+);
 
 export const wireguardSettings = messageConverter<WireguardSettings, wire.WireguardSettings>(
   'WireGuard settings',
@@ -25,13 +28,14 @@ export const clusterWireguard = messageConverter<ClusterWireguard, wire.ClusterW
     port: uint32,
     stage,
     isSwitchingOff: optional(flag),
-    keyRotations: optional(since({ release: '0.7.0', what: 'rotations of the keys of WireGuard' }, uint32)),
+    keyRotations,
   },
 );
 
 export const nodeWireguard = messageConverter<NodeWireguard, wire.NodeWireguard>('WireGuard of a node', {
   publicKey: text,
   stage,
+  keyRotations,
   isUserspace: flag,
   unreached: list(id<NodeId>()),
   relayed: list(id<NodeId>()),

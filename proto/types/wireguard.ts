@@ -28,6 +28,8 @@ export interface NodeWireguard {
   readonly publicKey: string;
   /** The stage that it has applied. */
   readonly stage: WireguardStage;
+  /** The cluster's count of rotations when it made its key. */
+  readonly keyRotations?: number;
   /** The kernel has no WireGuard, so wireguard-go runs. */
   readonly isUserspace: boolean;
   /** The nodes that are up, but from which no packet of full size comes back. */

@@ -88,6 +88,7 @@ test.serial(
         await rows.untilMoreAreConfirmed();
         if (name !== 'w2') await checkNewTasks(cluster);
       }
+      await cluster.shoal('m1', ['cluster', 'encrypt']);
       await cluster.shoal('m1', ['network', 'rotate-keys', 'secure']);
       await rows.untilMoreAreConfirmed();
 

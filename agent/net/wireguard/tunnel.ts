@@ -47,7 +47,7 @@ export class WireguardTunnel implements Disposable {
   #contacts = new Map<NodeId, Contact>();
   #echo: TunnelEcho | undefined;
   /** What the device was last set to. It outlasts a failure: without a key in the report, the others would drop this node. */
-  #set: Pick<NodeWireguard, 'publicKey' | 'relayed' | 'stage'> | undefined;
+  #set: Pick<NodeWireguard, 'publicKey' | 'relayed' | 'stage' | 'keyRotations'> | undefined;
   #isCurrent = false;
   #report: NodeWireguard | undefined;
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -138,7 +138,8 @@ export class WireguardTunnel implements Disposable {
     const { args, relayed } = planPeers({ ...wanted, device, tried, nowMs: clock.wallMs() });
     await this.#device.set(args);
     await this.#sendEchoes(wanted);
-    this.#set = { publicKey: device.publicKey, relayed, stage: wanted.stage };
+    const { stage, keyRotations } = wanted;
+    this.#set = { publicKey: device.publicKey, relayed, stage, ...(keyRotations && { keyRotations }) };
     this.#isCurrent = true;
     this.#clearFailure();
   }
@@ -205,6 +206,6 @@ function brokenText(silent: readonly NetworkPeer[], { port, mtu }: Wanted): stri
   const more = silent.length > NAMED_MAX ? ` and ${silent.length - NAMED_MAX} more` : '';
   const remedy = silent.every(({ wireguardKey }) => wireguardKey === undefined)
     ? 'there is no tunnel, which needs wireguard-tools'
-    : `allow UDP port ${port} between the nodes, in the provider's firewall too`;
+    : `if Shoal runs there, allow UDP port ${port} between the nodes, in the provider's firewall too`;
   return `no packet of ${mtu} bytes comes back through WireGuard from ${addresses.join(', ')}${more}: ${remedy}`;
 }

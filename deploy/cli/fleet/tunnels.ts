@@ -54,6 +54,16 @@ export async function encrypt(
   await showTunnels(client, false);
 }
 
+/** `shoal network rotate-keys`. */
+export async function rotateKeys(client: EngineClient, network: string): Promise<void> {
+  const { Id } = await callApi(client, 'POST /networks/{id}/rotate-keys', { id: network });
+  await awaitTunnels(client).catch((error: unknown) => {
+    const rest = 'Traffic between nodes may be cut. The rotation goes on by itself when that is solved.';
+    throw refused(`${messageOf(error)}\n${rest}`, { cause: error });
+  });
+  console.log(Id);
+}
+
 /**
  * Turns WireGuard on in a cluster that was just created. If that fails, the node leaves the cluster again, because nodes that
  * joined it would send in clear text.

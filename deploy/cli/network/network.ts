@@ -3,6 +3,7 @@ import { callApi } from '#proto/api/client.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
+import { rotateKeys } from '../fleet/tunnels.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson, printTable } from '../output.ts';
 import { HEADINGS, rowsOf } from '../route/text.ts';
@@ -49,9 +50,7 @@ export function networkCommand(): Command {
     .description(
       'Replace the WireGuard keys of all nodes, which protect an encrypted network; connections stay open',
     )
-    .action(async (name: string, _opts: object, command: Command) => {
-      console.log((await callApi(clientFor(command), 'POST /networks/{id}/rotate-keys', { id: name })).Id);
-    });
+    .action((name: string, _opts: object, command: Command) => rotateKeys(clientFor(command), name));
   network
     .command('rm <network...>')
     .description('Remove networks')

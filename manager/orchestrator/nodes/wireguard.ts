@@ -46,7 +46,7 @@ export function isSwitching({ stage, isSwitchingOff = false }: ClusterWireguard)
 export function whyNotReady(
   view: StoreView,
   node: Node,
-  { stage, port, isSwitchingOff }: ClusterWireguard,
+  { stage, port, isSwitchingOff, keyRotations }: ClusterWireguard,
 ): string | undefined {
   const own = node.description?.wireguard;
   if (isSwitchingOff && (own === undefined || own.stage === stage)) return undefined;
@@ -57,9 +57,20 @@ export function whyNotReady(
       conditionMessage(node, ConditionKind.TunnelBroken) ??
       'it has not set up its tunnel yet'
     );
+  if (own.keyRotations !== keyRotations)
+    return 'it has not replaced its key yet: check that Shoal runs there';
   if (own.unreached.length === 0) return undefined;
   const names = own.unreached.map((id) => nodeNameOf(view.nodes, id)).join(', ');
-  return `no packet of full size comes back from ${names}: allow UDP port ${port} between them, in the provider's firewall too`;
+  return `no packet of full size comes back from ${names}: if Shoal runs there, allow UDP port ${port} between them, in the provider's firewall too`;
+}
+
+/** Returns what the first node lacks, by name. */
+export function firstObstacle(view: StoreView, wireguard: ClusterWireguard): string | undefined {
+  const reasons = [...view.nodes.all()].flatMap((node) => {
+    const reason = whyNotReady(view, node, wireguard);
+    return reason === undefined ? [] : `node ${nodeNameOf(view.nodes, node.id)}: ${reason}`;
+  });
+  return reasons.sort()[0];
 }
 
 export function withWireguard(cluster: Cluster, wireguard: ClusterWireguard | undefined): Update {

@@ -88,6 +88,10 @@ test.serial(
       );
       t.regex(await docker('service ps --no-trunc web'), /WireGuard not on yet/);
       t.is(await docker('ps -q'), '');
+      t.regex(
+        (await cluster.tryShoal('m1', ['network', 'rotate-keys', 'secure'])).err,
+        /cannot rotate.*UDP port/,
+      );
 
       await inNode(cluster, 'w1', [NFT, 'delete table ip provider']);
       await started;
@@ -95,10 +99,12 @@ test.serial(
       const off = await cluster.tryShoal('m1', ['cluster', 'encrypt', '--off']);
       t.regex(off.err, /WireGuard stays on while encrypted networks exist: remove secure first/);
 
+      await cluster.shoal('m1', ['cluster', 'encrypt']);
       const before = await publicKeys(cluster);
       t.is(await cluster.shoal('m1', ['network', 'rotate-keys', 'secure']), id);
-      await waitFor('all nodes have new keys', async () =>
+      t.true(
         (await publicKeys(cluster)).every((key) => !before.includes(key)),
+        'all nodes have new keys',
       );
       await isReadableNowhere(t, cluster);
       await docker('rm -f one');

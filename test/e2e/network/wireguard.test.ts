@@ -324,7 +324,7 @@ releaseTest(
       t.is(blocked.code, 1);
       t.regex(
         blocked.err,
-        /^w1: no packet of full size comes back from (m1, w2|w2, m1): allow UDP port 51820/m,
+        /^w1: no packet of full size comes back from (m1, w2|w2, m1): if Shoal runs there, allow UDP port 51820/m,
       );
       // These two have a session. Now neither can learn the other's new port from a packet to the old one.
       for (const node of ['m1', 'w2']) await blockDefaultPort(cluster, node);

@@ -175,7 +175,7 @@ test.serial(
     await runCommand([...lan.enter, '/usr/sbin/nft', '-f', '-'], provider);
     t.regex(
       await refusal(),
-      /^server3: no packet of full size comes back from server\d, server\d: allow UDP port 51820 /m,
+      /^server3: no packet of full size comes back from server\d, server\d: if Shoal runs there, allow UDP port 51820 /m,
     );
     await runCommand([...lan.enter, '/usr/sbin/nft', 'delete', 'table', 'bridge', 'provider']);
     t.regex(await laptop.output(...creating(hosts)), /The 3 nodes are ready/);

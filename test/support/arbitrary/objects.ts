@@ -220,7 +220,7 @@ export const anyNodeDescription = object<NodeDescription>(
         unreached: fc.array(anyId<'node'>()),
         relayed: fc.array(anyId<'node'>()),
       },
-      {},
+      { keyRotations: uint32 },
     ),
     bootId: text,
     needsReboot: flag,

@@ -12,9 +12,8 @@ import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
 import { carriesTraffic, requiresTunnel } from '#proto/types/wireguard.ts';
 import { barringConditions, isBarring } from '#scheduler/conditions.ts';
-import { encryptedNetworks, whyNotReady } from '../../../orchestrator/nodes/wireguard.ts';
+import { encryptedNetworks, firstObstacle } from '../../../orchestrator/nodes/wireguard.ts';
 import { nodeWordOf } from '../../../orchestrator/nodes/word.ts';
-import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -160,12 +159,7 @@ export function tunnelProblemOf(view: StoreView): Problem | undefined {
   if (wireguard === undefined || requiresTunnel(wireguard)) return undefined;
   const names = encryptedNetworks(view).map(({ spec }) => spec.name);
   if (names.length === 0) return undefined;
-  const [cause] = [...view.nodes.all()]
-    .flatMap((node) => {
-      const reason = whyNotReady(view, node, wireguard);
-      return reason === undefined ? [] : `node ${nodeNameOf(view.nodes, node.id)}: ${reason}`;
-    })
-    .sort();
+  const cause = firstObstacle(view, wireguard);
   if (cause === undefined) return undefined;
   return {
     ...CLEAR_TEXT,

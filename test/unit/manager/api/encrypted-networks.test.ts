@@ -1,8 +1,9 @@
 import test from 'ava';
 import { nextWireguardStage, withWireguard } from '#manager/orchestrator/nodes/wireguard.ts';
 import type { Cluster } from '#proto/types/objects.ts';
-import type { ClusterWireguard } from '#proto/types/wireguard.ts';
-import { ApiLab } from './lab.ts';
+import type { ClusterWireguard, NodeWireguard } from '#proto/types/wireguard.ts';
+import { descriptionOf } from '#test/support/store-changes.ts';
+import { ApiLab, SELF } from './lab.ts';
 
 async function create(lab: ApiLab, Name: string, Options = {}): Promise<void> {
   await lab.networks.create({ Name, Driver: 'overlay', Options });
@@ -39,13 +40,44 @@ test('encrypted network: WireGuard can be turned off only after its removal', as
   t.true(lab.view.cluster?.wireguard?.isSwitchingOff);
 });
 
-test('rotation of keys: needs an encrypted network, and each one is counted for the nodes', async (t) => {
+test('encrypted network: a mistyped option is refused', async (t) => {
   await using lab = await ApiLab.open();
+  for (const option of ['Encrypted', 'encrypt', 'secure'])
+    await t.throwsAsync(create(lab, 'safe', { [option]: 'true' }), {
+      message: new RegExp(`^network safe: unknown option "${option}": expected "encrypted"`),
+    });
+  t.is(lab.view.networks.byName('safe'), undefined);
+  await create(lab, 'safe', { 'com.docker.network.driver.mtu': '1400' });
+});
+
+test('rotation of keys: needs an encrypted network and working tunnels, also after an earlier rotation', async (t) => {
+  await using lab = await ApiLab.open();
+  const rotate = (network = 'safe') => lab.control.networks.rotateKeys(network);
+  const report = (more: Partial<NodeWireguard>, state: 'ready' | 'down' = 'ready') => {
+    const wireguard = {
+      publicKey: '',
+      stage: 'require' as const,
+      isUserspace: false,
+      unreached: [],
+      relayed: [],
+      ...more,
+    };
+    const description = { ...descriptionOf('m1'), wireguard };
+    return lab.write({ kind: 'setNodeStatus', nodeId: SELF, status: { state }, description });
+  };
   await create(lab, 'plain');
   await create(lab, 'safe', { encrypted: '' });
-  await t.throwsAsync(lab.control.networks.rotateKeys('plain'), { message: /is not encrypted/ });
-  await lab.control.networks.rotateKeys('safe');
-  await lab.control.cluster.enableWireguard(4_000);
-  await lab.control.networks.rotateKeys('safe');
-  t.deepEqual(lab.view.cluster?.wireguard, { port: 4_000, stage: 'accept', keyRotations: 2 });
+  await t.throwsAsync(rotate('plain'), { message: /is not encrypted/ });
+  await report({ stage: 'accept' });
+  await t.throwsAsync(rotate(), { message: /WireGuard is not on yet/ });
+  await setTunnel(lab, { port: 4_000, stage: 'require' });
+  await report({}, 'down');
+  await t.throwsAsync(rotate(), { message: /node m1: it is down/ });
+
+  await report({});
+  await rotate();
+  await t.throwsAsync(rotate(), { message: /node m1: it has not replaced its key yet/ });
+  await report({ keyRotations: 1 });
+  await rotate();
+  t.deepEqual(lab.view.cluster?.wireguard, { port: 4_000, stage: 'require', keyRotations: 2 });
 });

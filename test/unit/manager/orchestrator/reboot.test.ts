@@ -161,7 +161,7 @@ test('WireGuard: a stage follows when every node has the one before and reaches 
   t.is(next('accept'), undefined);
   t.regex(
     whyNotReady(cluster.view, cluster.row('b'), { port: 51_820, stage: 'accept' }) ?? '',
-    /from c: allow UDP port 51820/,
+    /from c: if Shoal runs there, allow UDP port 51820/,
   );
   t.like(next('accept', { isSwitchingOff: true }), { cluster: { wireguard: undefined } });
   for (const name of ['b', 'c']) tell(name, 'accept');
