@@ -16,7 +16,10 @@ const OBSOLETE_VERSION = /`version` is obsolete/;
 /** Errors in which Compose quotes a value, which may be a password, each with its replacement. */
 const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
   [/(unterminated quoted value).*/s, '$1'],
-  [/unexpected character .* in variable name.*/s, 'expected NAME=VALUE'],
+  [
+    /unexpected character .* in variable name.*/s,
+    'expected NAME=VALUE, in a file of variables that is saved as UTF-8',
+  ],
   [/(variable) '.*' (contains whitespaces).*/s, 'the name of a $1 $2'],
   [/Invalid template: .*/s, 'a value has an invalid variable: put it in single quotes'],
   [

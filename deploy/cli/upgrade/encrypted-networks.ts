@@ -28,7 +28,7 @@ export async function refuseFormerEncryption(client: EngineClient): Promise<void
       `WireGuard is ${State}, and the new release needs it for these encrypted networks: ${names.sort().join(', ')}. Run "shoal cluster encrypt" first, and then upgrade.`,
       'Before that, run this as root on every node. Otherwise the switch of 0.6.0 can send a few packets in clear text:',
       `  ${icmpFilter(encryptedPort(DataPathPort))}`,
-      'Nothing was changed.',
+      'Afterwards, "nft delete table ip shoal_upgrade" removes that rule. Nothing was changed.',
     ].join('\n'),
   );
 }
