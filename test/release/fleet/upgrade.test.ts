@@ -165,7 +165,7 @@ test.serial(
       },
       WAIT_MS_MAX,
     );
-    t.regex(decision, /the node may still return/);
+    t.regex(decision, /only its daemon was stopped/);
     await keeper.run('touch /run/open');
     t.log(await laptop.output(...apply));
 
