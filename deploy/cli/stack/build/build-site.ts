@@ -82,7 +82,7 @@ async function blameLostNode(
   if (!signal.aborted)
     await probe(client).catch((silence: unknown) => {
       if (silence instanceof ApiError && silence.status < 500) return;
-      const advice = `Manager ${view.Hostname} does not respond now: if "shoal status" shows it as down, deploy again`;
+      const advice = `Node ${view.Hostname} does not respond now: if "shoal status" shows it as down, deploy again`;
       throw withSentence(error, advice);
     });
   throw error;
