@@ -11,8 +11,10 @@ import {
 import {
   answersToName,
   asOtherVersion,
+  asRevoked,
   idsForRollbacks,
   idsInUse,
+  isRevoked,
   putSecretOrConfig,
   type SecretOrConfigKind,
   versionOf,
@@ -57,13 +59,13 @@ export function planRotation(
       ...services.map(({ id, version }): Expectation => ({ table: 'service', id, version })),
     ],
     changes: [
-      ...unusedVersions(view, kind, object).map(({ id }): Change => ({ kind: 'delete', table: kind, id })),
-      putSecretOrConfig(kind, object.id, asOtherVersion(object.spec, isTaken)),
+      ...retiredVersions(view, kind, object),
+      putSecretOrConfig(kind, object.id, asRevoked(asOtherVersion(object.spec, isTaken))),
       putSecretOrConfig(kind, next.id, { ...object.spec, data: next.data }),
       ...services.map(({ id, spec }): Change => {
         return {
           kind: 'putService',
-          service: { id, spec: withReferenceReplaced(spec, isReplaced, next.id) },
+          service: { id, spec: withReferences(spec, (each) => (isReplaced(each) ? next.id : each.id)) },
         };
       }),
     ],
@@ -106,33 +108,33 @@ function uses({ task }: ServiceSpec, isReplaced: ReferenceTest): boolean {
   return secretsAndConfigsOf(task.container).some(isReplaced);
 }
 
-/** Returns the earlier versions that no service, task or kept deployment needs. */
-function unusedVersions(
+/** Revokes the earlier versions, and deletes those that no service, task or kept deployment needs. */
+function retiredVersions(
   view: StoreView,
   kind: SecretOrConfigKind,
   { spec: { name } }: SecretOrConfig,
-): SecretOrConfig[] {
+): Change[] {
   const versions = [...view[`${kind}s`].all()].filter(({ spec }) => versionOf(spec) === name);
   if (versions.length === 0) return [];
   const stacks = new Set([...view.deployments.all()].map(({ stack }) => stack));
   const kept = [...stacks].flatMap((stack) => keptDeployments(view, stack));
   const needed = idsInUse(view, kept).union(idsForRollbacks(view));
-  return versions.filter(({ id }) => !needed.has(id));
+  return versions.flatMap(({ id, spec }): Change[] => {
+    if (!needed.has(id)) return [{ kind: 'delete', table: kind, id }];
+    return isRevoked(spec) ? [] : [putSecretOrConfig(kind, id, asRevoked(spec))];
+  });
 }
 
-function withReferenceReplaced(
+/** Returns the spec with the versions of its secrets and configs that `idOf` chooses. */
+export function withReferences(
   spec: ServiceSpec,
-  isReplaced: ReferenceTest,
-  after: SecretOrConfigId,
+  idOf: (reference: SecretOrConfigReference) => SecretOrConfigId,
 ): ServiceSpec {
   const { container } = spec.task;
   const replaced = Object.fromEntries(
     (['secrets', 'configs'] as const)
       .filter((key) => container[key] !== undefined)
-      .map((key) => [
-        key,
-        container[key]?.map((reference) => (isReplaced(reference) ? { ...reference, id: after } : reference)),
-      ]),
+      .map((key) => [key, container[key]?.map((reference) => ({ ...reference, id: idOf(reference) }))]),
   );
   return { ...spec, task: { ...spec.task, container: { ...container, ...replaced } } };
 }

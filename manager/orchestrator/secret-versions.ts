@@ -15,11 +15,21 @@ export type SecretOrConfigKind = 'secret' | 'config';
 
 /** The label of a version that is not the current one; its value is the name of the secret or config. */
 export const VERSION_OF = 'shoal.version-of';
+/** The label of the versions from before a rotation. No rollback of a stack restores them. */
+export const REVOKED = 'shoal.revoked';
 const NAME_CHARS_MAX = 64;
 
 /** Returns the name of which this is a version; undefined for a current version. */
 export function versionOf({ labels }: SecretOrConfigSpec): string | undefined {
   return labels?.[VERSION_OF];
+}
+
+export function isRevoked({ labels }: SecretOrConfigSpec): boolean {
+  return labels?.[REVOKED] === 'true';
+}
+
+export function asRevoked(spec: SecretOrConfigSpec): SecretOrConfigSpec {
+  return { ...spec, labels: { ...spec.labels, [REVOKED]: 'true' } };
 }
 
 /** Whether a reference to `name` means this secret or config, also if it is not the current version. */

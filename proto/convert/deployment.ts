@@ -12,6 +12,7 @@ import {
   optional,
   optionalList,
   optionalTextList,
+  since,
   text,
   uint64,
   word,
@@ -35,6 +36,12 @@ const result = word<types.DeploymentResult>('result of a deployment', {
   replaced: true,
 });
 
+const keptLabel = messageConverter<types.KeptLabel, wire.DeploymentSpecKeptLabel>('kept label', {
+  service: text,
+  label: text,
+  inFiles: optional(text),
+});
+
 const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deployment spec', {
   services: list(serviceSpec),
   networks: list(id<NetworkId>()),
@@ -44,6 +51,12 @@ const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deploy
   keepsOthers: flag,
   inactive: optional(optionalTextList),
   mayEnd: optional(optionalTextList),
+  keptLabels: optional(
+    since(
+      { release: '0.7.0', what: 'labels that were set by hand and outlast a deployment' },
+      optionalList(keptLabel),
+    ),
+  ),
   ignoresRequests: optional(flag),
   backsUp: optional(flag),
   startedAtMs: optional(uint64),

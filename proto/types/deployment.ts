@@ -61,6 +61,8 @@ export interface DeploymentSpec {
   readonly inactive?: readonly string[];
   /** The names of the services that are done, whatever their restart policy, if their tasks exit with 0 during the deployment. */
   readonly mayEnd?: readonly string[];
+  /** The labels in `services` that were set by hand, and do not come from the files. */
+  readonly keptLabels?: readonly KeptLabel[];
   /** Whether it takes the place of the stack's unfinished deployments, instead of waiting for them. */
   readonly replaces: boolean;
   /** How long all changed services must run without a failure. */
@@ -77,6 +79,13 @@ export interface DeploymentSpec {
   readonly startedAtMs?: number;
   /** Its author is not an administrator, so the services that it writes become confined. */
   readonly isConfined?: boolean;
+}
+
+export interface KeptLabel {
+  readonly service: string;
+  readonly label: string;
+  /** Absent if the files lack the label. */
+  readonly inFiles?: string;
 }
 
 export interface DeploymentStatus {

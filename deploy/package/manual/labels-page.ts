@@ -15,8 +15,8 @@ stack file. [Services](../concepts/services.md), [updates](../guides/updates.md)
   \`docker info\` also shows these warnings. Managers warn about services, nodes and the swarm, and each node warns about its own volumes.
 - On a service or its containers, such a label is refused if it starts with \`shoal.network.\`, \`shoal.placement.\`, \`shoal.update.\`,
   \`shoal.autoscale.\`, \`shoal.http.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
-- \`shoal.http.KEY\` describes one [route](../guides/https.md). Further routes of the service have a name, as in \`shoal.http.admin.host\`, and inherit nothing. Each needs its \`host\`.
-- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](../concepts/nodes.md)), and \`shoal.version-of\` on the other versions of a secret or config.
+- \`shoal.http.KEY\` describes one [route](../guides/https.md). Further routes of the service have a name, as in \`shoal.http.admin.host\`, and inherit only \`shoal.http.maintenance\`. Each needs its \`host\`.
+- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](../concepts/nodes.md)), \`shoal.version-of\` on the other versions of a secret or config, and \`shoal.revoked\` on those from before a rotation.
 `;
 
 /** Returns docs/reference/labels.md: every label that is a setting. */

@@ -29,6 +29,7 @@ import { ownerOf, type StackRequest } from './request.ts';
 import { withOrderByRoom } from './reservations.ts';
 import { prepareVersions } from './secrets-and-configs.ts';
 import { checkDependencies, prepareServices, warnOfJoiners } from './services.ts';
+import { keepLabelsSetByHand } from './set-by-hand.ts';
 import type { StackDraft } from './stack-draft.ts';
 import { prepareStarts } from './starts.ts';
 import { checkUnsetVariables } from './unset-variables.ts';
@@ -63,7 +64,8 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const { services: storable, dangers } = prepareStarts(draft, request, wanted);
   const staying = stayingServices(view, request);
   const placed = withPlaces(draft, asPreview(draft, request, storable), staying, request);
-  const services = placed.map((each) =>
+  const { services: labelled, keptLabels } = keepLabelsSetByHand(draft, placed);
+  const services = labelled.map((each) =>
     withFirstStartSpared(draft, withBackgroundOrder(draft, request, withOrderByRoom(draft, request, each))),
   );
   checkUnsetVariables(draft, request, services);
@@ -86,6 +88,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
     ...(inactive.length > 0 && { inactive: inactive.map((each) => each.spec.name) }),
     ...(mayEnd.length > 0 && { mayEnd: mayEnd.map(({ name }) => name) }),
     services,
+    ...(keptLabels && { keptLabels }),
     networks,
     networkSpecs: networks.flatMap((id) => view.networks.get(id)?.spec ?? []),
     secrets: secret.ids,

@@ -1,33 +1,47 @@
 import { refused, ShoalError } from '#proto/base/errors.ts';
-import type { Service } from '#proto/types/objects.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isUnchanged } from '../plan/wanted-spec.ts';
 import { type HistoryEntry, historyOf, stackNotFound } from './history.ts';
+import { isRelease, releaseSpecsOf } from './release.ts';
 
 /* Chooses the deployment that a rollback of a stack restores. Pure. */
 
 /**
- * Returns the deployment with this number; by default the last good one, or the good one before if the stack has that. Throws
+ * Returns the deployment with this number; by default the last good one with another release than the stack has. Throws
  * NOT_FOUND for an unknown stack or number, FAILED_PRECONDITION if there is no good deployment to go back to.
  */
 export function rollbackTargetOf(view: StoreView, stack: string, number?: number): HistoryEntry {
   const services = servicesOfStack(view, stack);
   if (services.length === 0) throw stackNotFound(stack);
   const history = historyOf(view, stack);
-  const found =
-    number === undefined ? lastGood(history, services) : history.find((each) => each.number === number);
+  const releases = history
+    .filter((entry) => isRelease(view, stack, entry))
+    .map((entry) => ({ ...entry, specs: releaseSpecsOf(view, stack, entry) }));
+  const running = releaseSpecsOf(view, stack, {
+    number: Number.POSITIVE_INFINITY,
+    specs: services.map(({ spec }) => spec),
+  });
+  const wanted = number ?? lastGood(releases, running)?.number;
+  const found = history.find((each) => each.number === wanted);
   if (found !== undefined) return found;
   const known = history.map((each) => each.number).join(', ');
   if (number !== undefined)
     throw new ShoalError('NOT_FOUND', `stack ${stack} has no deployment ${number}: it has ${known}`);
-  if (history.length < 2) throw refused(`stack ${stack} has no deployment before the last one`);
+  if (releases.length < 2)
+    throw refused(
+      `stack ${stack} has no deployment before the last one${history.length < 2 ? '' : '. A rollback undoes no scaling, maintenance or rotation'}`,
+    );
   throw refused(
     `stack ${stack} has no earlier deployment that succeeded: to restore one anyway, name its number (${known})`,
   );
 }
 
-function lastGood(history: readonly HistoryEntry[], services: readonly Service[]): HistoryEntry | undefined {
+function lastGood(
+  history: readonly HistoryEntry[],
+  services: readonly ServiceSpec[],
+): HistoryEntry | undefined {
   const newest = history.at(-1);
   // A second request while a rollback runs must not return to the deployment that it leaves.
   const restores = newest?.result === undefined ? newest?.stored?.spec.restores : undefined;
@@ -50,13 +64,13 @@ function withoutUndone(history: readonly HistoryEntry[]): HistoryEntry[] {
 }
 
 /** Whether the stack has the services of a deployment and no others, and each has its spec. */
-function isInEffect({ specs }: HistoryEntry, services: readonly Service[]): boolean {
+function isInEffect({ specs }: HistoryEntry, services: readonly ServiceSpec[]): boolean {
   return specs.length === services.length && hasSpecs({ specs }, services);
 }
 
-function hasSpecs({ specs }: Pick<HistoryEntry, 'specs'>, services: readonly Service[]): boolean {
+function hasSpecs({ specs }: Pick<HistoryEntry, 'specs'>, services: readonly ServiceSpec[]): boolean {
   return specs.every((spec) =>
-    services.some((each) => each.spec.name === spec.name && isUnchanged(each, spec)),
+    services.some((each) => each.name === spec.name && isUnchanged({ spec: each }, spec)),
   );
 }
 
@@ -64,7 +78,7 @@ function hasSpecs({ specs }: Pick<HistoryEntry, 'specs'>, services: readonly Ser
 function onlyAdded(
   entry: HistoryEntry,
   newest: HistoryEntry | undefined,
-  services: readonly Service[],
+  services: readonly ServiceSpec[],
 ): boolean {
   const isCurrent = entry === newest || entry.number === newest?.stored?.spec.restores;
   return isCurrent && hasSpecs(entry, services);

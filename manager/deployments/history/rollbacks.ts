@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { asWarning, type StackWarning } from '#proto/text/deployment-problems.ts';
 import { type DeploymentSpec, OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import { deriveId, newId, type ServiceId } from '#proto/types/ids.ts';
@@ -10,7 +10,7 @@ import { versionsOfDeployment } from '../../control/routes/change.ts';
 import { stackRouteProblems } from '../../control/routes/checks.ts';
 import { checkClusterState, type ServicesModules } from '../../control/services.ts';
 import { idsNamedByLabels } from '../../orchestrator/routes/files.ts';
-import { secretAndConfigIdsOf } from '../../orchestrator/secret-versions.ts';
+import { isRevoked, secretAndConfigIdsOf, versionOf } from '../../orchestrator/secret-versions.ts';
 import { leavingServices, servicesOfStack, stackOf } from '../../orchestrator/stacks.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
@@ -18,12 +18,14 @@ import type { Draft, StoreView } from '../../store/view.ts';
 import { newDeployment, refuseProblems } from '../control/deployments.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { withNetworksRestored } from '../control/restored-networks.ts';
+import { keptLabelText, withLabelsSetByHand } from '../control/set-by-hand.ts';
 import { portReleases } from '../plan/conflicts.ts';
 import { changesToBegin } from '../plan/controller.ts';
 import { writesServices } from '../plan/members.ts';
 import { restoresFiles } from '../plan/stale-files.ts';
 import type { HistoryEntry } from './history.ts';
 import { withNewestLogins } from './logins.ts';
+import { releaseSpecsOf, rotatedVersionOf } from './release.ts';
 import { rollbackTargetOf } from './rollback-target.ts';
 import { wholeSpecOf } from './whole-spec.ts';
 
@@ -63,7 +65,7 @@ export class StackRollbacks {
     const { store, clock, random } = this.#modules;
     const [view, nowMs] = [store.view(), clock.wallMs()];
     const target = rollbackTargetOf(view, stack, number);
-    const specs = withNewestLogins(view, stack, target.specs, logins);
+    const specs = withNewestLogins(view, stack, releaseSpecsOf(view, stack, target), logins);
     const restored = withNetworksRestored(
       store.draft(),
       { stack, spec: restoringSpec(view, stack, { ...target, specs }) },
@@ -71,6 +73,7 @@ export class StackRollbacks {
     );
     refuseProblems(stack, restored.problems);
     const prepared = { ...restored, restores: target.number };
+    refuseRevoked(view, prepared);
     const expects = checkRestorable(store.draft(), prepared, nowMs).filter(({ table, id }) =>
       view[`${table}s`].get(id as never),
     );
@@ -134,16 +137,15 @@ function restoringSpec(
     gitCommit,
     isConfined,
   } = (stored && wholeSpecOf(view, stored, specs)) ?? {};
-  const files = [
-    ...new Set([...secrets, ...configs, ...specs.flatMap(({ task }) => secretAndConfigIdsOf(task))]),
-  ];
+  const ids = [...secrets, ...configs, ...specs.flatMap(({ task }) => secretAndConfigIdsOf(task))];
+  const files = [...new Set(ids.map((id) => rotatedVersionOf(view, id)))];
   const ownIn = (table: StoreView['secrets']): typeof files =>
     files.filter((id) => {
       const object = table.get(id);
       return object?.spec.labels?.[STACK_LABEL] === stack;
     });
   return {
-    services: specs,
+    ...withLabelsSetByHand(view, stack, specs, { readsFiles: false }),
     networks,
     ...(networkSpecs && { networkSpecs }),
     secrets: ownIn(view.secrets),
@@ -160,6 +162,17 @@ function restoringSpec(
 }
 
 type Restoring = PreparedStack & Pick<PreparedRollback, 'restores'>;
+
+/** A revoked version is left only if the stack has since dropped its successor. */
+function refuseRevoked(view: StoreView, { stack, spec, restores }: Restoring): void {
+  const revoked = [...spec.secrets, ...spec.configs]
+    .flatMap((id) => view.secrets.get(id) ?? view.configs.get(id) ?? [])
+    .find((version) => isRevoked(version.spec));
+  if (revoked !== undefined)
+    throw refused(
+      `stack ${stack} cannot roll back to deployment ${restores}: its value of ${versionOf(revoked.spec)} was rotated, and the new one is gone. Check out the old Compose file, and run "shoal deploy" with the new value`,
+    );
+}
 
 /** Checks each spec against the others' restored specs, because services may exchange ports. Changes only `draft`. */
 function checkRestorable(draft: Draft, prepared: Restoring, nowMs: number): Expectation[] {
@@ -216,10 +229,14 @@ function laterServices(view: StoreView, { stack, spec }: PreparedStack): Service
 }
 
 function warningsOf(view: StoreView, prepared: Restoring): string[] {
-  return (prepared.spec.keepsOthers ? laterServices(view, prepared) : []).map(
+  const later = (prepared.spec.keepsOthers ? laterServices(view, prepared) : []).map(
     ({ spec: { name } }) =>
       `service ${name} was created after deployment ${prepared.restores}, and stays: "docker service rm ${name}" removes it`,
   );
+  const kept = (prepared.spec.keptLabels ?? []).map(
+    (each) => `service ${each.service}: ${keptLabelText(each)}`,
+  );
+  return [...later, ...kept];
 }
 
 /** Whether every service has its restored spec and runs it, and no deployment is about to change that. */

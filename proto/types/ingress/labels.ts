@@ -76,7 +76,21 @@ function labelsByRoute(labels: LabelMap): [string, LabelMap][] {
     own[parts.unnamed] = value;
     routes.set(parts.route, own);
   }
+  shareMaintenance(routes);
   return [...routes].sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/** The maintenance of the unnamed route is that of the service. It applies to each route that sends requests to tasks. */
+function shareMaintenance(routes: Map<string, Record<string, string>>): void {
+  const { label } = ROUTE_SETTINGS.inMaintenance;
+  const { [label]: value, ...others } = routes.get('') ?? {};
+  if (value === undefined) return;
+  const answered = [...routes].filter(([name, labels]) => {
+    const { protocol, redirectTo } = routeSettingsOf({ labels: { ...labels } });
+    return name !== '' && protocol !== 'tls' && redirectTo === undefined;
+  });
+  for (const [, own] of answered) own[label] ??= value;
+  if (answered.length > 0 && Object.keys(others).length === 0) routes.delete('');
 }
 
 function labelProblem(name: string, own: LabelMap): string | undefined {

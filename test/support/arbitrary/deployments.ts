@@ -28,6 +28,7 @@ const spec = object<types.DeploymentSpec>(
     networkSpecs: shortList(text.map((name) => ({ name }))),
     inactive: texts,
     mayEnd: texts,
+    keptLabels: shortList(object<types.KeptLabel>({ service: text, label: text }, { inFiles: text })),
     ignoresRequests: flag,
     backsUp: flag,
     restores: count,

@@ -3,6 +3,7 @@ import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { Problem, ProblemKind } from '#proto/types/problem.ts';
 import { historyOf } from '../../../deployments/history/history.ts';
+import { isRelease } from '../../../deployments/history/release.ts';
 import { isEndOfTask } from '../../../orchestrator/rollout/causes.ts';
 import { isAutomaticRollback, stoppingVerdictOf } from '../../../orchestrator/rollout/verdicts.ts';
 import { currentUpdateOf, isPaused } from '../../../orchestrator/service-state.ts';
@@ -99,7 +100,12 @@ export function withDeployment(
   if (stack === undefined || causedBy !== undefined || !BLAMED_KINDS.includes(kind)) return problem;
   const failingForMs = kind === 'server-errors' ? requests?.recentOf(service.id)?.failingForMs : undefined;
   const sinceMs = failingForMs === undefined ? problem.sinceMs : nowMs - failingForMs;
-  const [last, ...earlier] = sinceMs === undefined ? [] : historyOf(view, stack).toReversed();
+  const [last, ...earlier] =
+    sinceMs === undefined
+      ? []
+      : historyOf(view, stack)
+          .filter((entry) => isRelease(view, stack, entry))
+          .toReversed();
   if (last?.result !== 'succeeded' || last.stored?.spec.restores !== undefined || sinceMs === undefined)
     return problem;
   const isSoon = sinceMs >= last.createdAtMs && sinceMs <= last.endedAtMs + SOON_MS;

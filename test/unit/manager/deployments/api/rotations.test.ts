@@ -72,7 +72,7 @@ test('rotation: a file that changes to the content of an earlier deployment is d
   t.is(used(lab), 'shop_key=b');
 });
 
-test('rotation: a rollback keeps it or names the danger, and is itself no rotation', async (t) => {
+test('rotation: a rollback keeps it, and is itself no rotation', async (t) => {
   await using lab = await StackLab.open();
   lab.store.write([{ kind: 'keepRevisions' }]);
   const rollBack = async (query: string) => {
@@ -87,7 +87,8 @@ test('rotation: a rollback keeps it or names the danger, and is itself no rotati
   await rollBack(`deployment=${second}`);
   await lab.deploy(stack('a', 4));
   t.is(used(lab), 'shop_key=b');
-  t.regex(await rollBack('deployment=1&dry-run=1'), /is replaced by that of deployment 1/);
+  await rollBack('deployment=1');
+  t.is(used(lab), 'shop_key=b');
   await lab.deploy(stack('c', 4));
   await rollBack(`deployment=${second}`);
   await lab.deploy(stack('c', 4));

@@ -74,28 +74,27 @@ test('versions: a rotation keeps those of earlier deployments', async (t) => {
 });
 
 /** A rotation leaves jobs alone, so the deployment that is restored has two versions of one secret. */
-for (const [rotations, current] of [
-  [['a', 'b'], 'a'],
-  [['a', 'b', 'c'], 'b'],
-] as const)
-  test(`versions: after ${rotations.length} rotations, a rollback gives the name to the newest version that it restores`, async (t) => {
-    await using lab = await StackLab.open();
-    lab.store.write([{ kind: 'keepRevisions' }]);
-    const container = { Secrets: [secretReference('shop_key')] };
-    const Services = [
-      service('web', { container }),
-      service('job', { container, Mode: { ReplicatedJob: {} } }),
-    ];
-    await lab.deploy({ Services, Secrets: [file('shop_key', 'first')] });
-    for (const text of rotations) {
-      await lab.api.call('POST', '/secrets/shop_key/rotate', file('', text));
-      await lab.settle();
-    }
-    t.is((await lab.api.call('POST', '/shoal/stacks/shop/rollback')).status, 200);
+test('versions: after rotations, a rollback gives the newest version to a job that had kept its first one', async (t) => {
+  await using lab = await StackLab.open();
+  lab.store.write([{ kind: 'keepRevisions' }]);
+  const container = { Secrets: [secretReference('shop_key')] };
+  const Services = [
+    service('web', { container }),
+    service('job', { container, Mode: { ReplicatedJob: {} } }),
+  ];
+  await lab.deploy({ Services, Secrets: [file('shop_key', 'first')] });
+  for (const text of ['a', 'b', 'c']) {
+    await lab.api.call('POST', '/secrets/shop_key/rotate', file('', text));
     await lab.settle();
-    t.is(lab.view.deployments.byStack('shop').at(-1)?.status.result, 'succeeded');
-    t.is(lab.contents('secret').at(-1), `shop_key=${current}`);
-  });
+  }
+  const refusal = await lab.api.call('POST', '/shoal/stacks/shop/rollback');
+  t.regex(JSON.stringify(refusal.body), /undoes no scaling, maintenance or rotation/);
+  t.is((await lab.api.call('POST', '/shoal/stacks/shop/rollback?deployment=1')).status, 200);
+  await lab.settle();
+  t.is(lab.contents('secret').at(-1), 'shop_key=c');
+  const used = [...lab.view.services.all()].map(({ spec }) => spec.task.container.secrets?.[0]?.id);
+  t.deepEqual(used, Array(2).fill(lab.view.secrets.byName('shop_key')?.id));
+});
 
 test('versions: a name of the greatest length has versions, too', async (t) => {
   await using lab = await StackLab.open();

@@ -51,6 +51,8 @@ const SEQUENCES = [
   ['docker web:bad worker:2, scale worker', 'web:1 worker:1'],
   ['docker web:bad worker:2, scale worker, docker web:bad worker:3', 'web:1 worker:1'],
   ['scale web, docker worker:2 web:bad', 'web:1 worker:1'],
+  ['shoal web:2 worker:2, scale web', 'web:1 worker:1'],
+  ['shoal web:2 worker:2, shoal web:bad worker:3, scale web', 'web:2 worker:2'],
   ['update web:fix, docker worker:2 web:bad', 'web:fix worker:1'],
   ['update web:fix', 'web:1 worker:1'],
   ['docker web:1 worker:bad, update web:fix, update web:fix2', 'web:1 worker:1'],
@@ -86,7 +88,7 @@ test('stack history: has one numbering for all kinds of deployments, and none fo
   const stack = shop();
   await play(stack, 'docker web:1 worker:1, docker web:bad worker:2, docker worker:3 web:bad');
   await play(stack, 'shoal web:4 worker:4, shoal web:bad worker:5, docker worker:4 web:bad');
-  await play(stack, 'docker web:4 worker:4, scale web, rollback, docker-unfinished web:9 worker:4');
+  await play(stack, 'docker web:7 worker:4, scale web, rollback, docker-unfinished web:9 worker:4');
   t.deepEqual(stack.history, [
     '1 succeeded web worker',
     '2 failed web worker',
@@ -96,7 +98,8 @@ test('stack history: has one numbering for all kinds of deployments, and none fo
     '6 rolled-back web',
     '7 succeeded web',
     '8 succeeded web',
-    '9 running web',
+    '9 succeeded web',
+    '10 running web',
   ]);
 });
 

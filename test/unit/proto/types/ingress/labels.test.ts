@@ -303,3 +303,19 @@ test('parseUsers: a damaged line gives a problem, or a user without characters t
     { numRuns: 1_000 },
   );
 });
+
+test("routes: the service's maintenance covers each route that has tasks and no label of its own", (t) => {
+  const labels = {
+    'shoal.http.maintenance': 'true',
+    'shoal.http.api.host': 'api.test',
+    'shoal.http.status.host': 'status.test',
+    'shoal.http.status.maintenance': 'false',
+    'shoal.http.www.host': 'www.test',
+    'shoal.http.www.redirect-to': 'https://api.test',
+  };
+  const closed = (more = {}) =>
+    routesOf({ labels: { ...labels, ...more } }).map(({ name, inMaintenance }) => `${name}=${inMaintenance}`);
+  t.deepEqual(closed(), ['api=true', 'status=false', 'www=false']);
+  t.deepEqual(closed({ 'shoal.http.host': 'shop.test' }), ['=true', 'api=true', 'status=false', 'www=false']);
+  t.deepEqual(invalidRoutesOf({ labels }), []);
+});

@@ -1,0 +1,86 @@
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
+import { revisionsOf } from '../../control/revisions.ts';
+import { withReferences } from '../../control/secret-rotation.ts';
+import { answersToName, isRevoked, versionOf } from '../../orchestrator/secret-versions.ts';
+import { stackOf } from '../../orchestrator/stacks.ts';
+import type { StoreView } from '../../store/view.ts';
+import {
+  declaredLabelsOf,
+  fileLabelsOf,
+  hasRouteFor,
+  isLasting,
+  isMaintenance,
+} from '../control/set-by-hand.ts';
+import { isUnchanged } from '../plan/wanted-spec.ts';
+import type { HistoryEntry } from './history.ts';
+
+/*
+ * A release is what a rollback restores of a deployment. The rest are decisions of operators, and stays as it is today: replicas,
+ * maintenance, protections that were set by hand, and rotated secrets and configs. Pure.
+ */
+
+/** Returns the specs of a deployment with today's replicas, maintenance and rotations, and with the protections of its files. */
+export function releaseSpecsOf(
+  view: StoreView,
+  stack: string,
+  { number, specs, stored }: Pick<HistoryEntry, 'number' | 'specs' | 'stored'>,
+): ServiceSpec[] {
+  return specs.map((spec) => {
+    const present = view.services.byName(spec.name)?.spec;
+    const declared =
+      (stored && fileLabelsOf(stored, spec.name)) ?? declaredLabelsOf(view, stack, spec.name, number)[0];
+    const ofFiles = declared ? withLabelsFrom(spec, declared, isLasting) : spec;
+    const rotated = withReferences(ofFiles, ({ id }) => rotatedVersionOf(view, id));
+    if (present === undefined) return rotated;
+    const isScaled = present.mode.kind === 'replicated' && spec.mode.kind === 'replicated';
+    return {
+      ...withLabelsFrom(rotated, present.labels, isMaintenance),
+      ...(isScaled && { mode: present.mode }),
+    };
+  });
+}
+
+/** Whether an entry of the history has changed more than the decisions of operators. A deployment of files always counts. */
+export function isRelease(
+  view: StoreView,
+  stack: string,
+  { number, changed, stored }: HistoryEntry,
+): boolean {
+  if (stored !== undefined) return true;
+  return changed.some(({ service, revision }) => {
+    const previous = revisionsOf(view, service).findLast(
+      ({ specVersion }) => specVersion < revision.specVersion,
+    );
+    if (previous === undefined) return true;
+    const [before, after] = releaseSpecsOf(view, stack, { number, specs: [previous.spec, revision.spec] });
+    return !isUnchanged({ spec: before as ServiceSpec }, after as ServiceSpec);
+  });
+}
+
+/** Replaces the chosen labels of a spec by those of `source`. */
+function withLabelsFrom(
+  spec: ServiceSpec,
+  source: LabelMap | undefined,
+  isChosen: (label: string) => boolean,
+): ServiceSpec {
+  const labels = [
+    ...Object.entries(spec.labels ?? {}).filter(([label]) => !isChosen(label)),
+    ...Object.entries(source ?? {}).filter(([label]) => isChosen(label) && hasRouteFor(spec, label)),
+  ];
+  return { ...spec, labels: Object.fromEntries(labels) };
+}
+
+/** Returns the version that the last rotation has put in the place of this one; the same id if none has, or that version is gone. */
+export function rotatedVersionOf(view: StoreView, id: SecretOrConfigId): SecretOrConfigId {
+  const table = view.secrets.get(id) ? view.secrets : view.configs;
+  const version = table.get(id);
+  if (version === undefined || !isRevoked(version.spec)) return id;
+  const name = versionOf(version.spec) ?? version.spec.name;
+  const [oldest] = [...table.all()]
+    .filter(
+      (each) => answersToName(each, name) && stackOf(each) === stackOf(version) && !isRevoked(each.spec),
+    )
+    .sort((a, b) => a.createdAtMs - b.createdAtMs);
+  return oldest?.id ?? id;
+}
