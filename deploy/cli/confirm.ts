@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 import type { Transport } from '#proto/api/client.ts';
 import { refused } from '#proto/base/errors.ts';
+import { parseAcceptances } from '#proto/types/dangers.ts';
 import { clusterName } from './cluster-name.ts';
 import { harmless } from './terminal.ts';
 
@@ -8,7 +9,7 @@ const SHORT = { hint: '[y/N]', consent: /^y(es)?$/i };
 const SPELLED = { hint: 'Type "yes" to continue:', consent: /^yes$/i };
 
 /** What a user must type, and what happens with neither a terminal nor `--yes`. */
-const DANGERS = {
+const STAKES = {
   /** Another command can undo it. */
   reversible: { ...SHORT, unattended: 'continue' },
   /** It replaces or deletes data, and scripts rely on not being asked, as with `docker volume rm`. */
@@ -17,7 +18,7 @@ const DANGERS = {
   critical: { ...SPELLED, unattended: 'refuse' },
 } as const;
 
-export type Danger = keyof typeof DANGERS;
+export type Stake = keyof typeof STAKES;
 
 /** The client of the cluster that is changed; or, where there is none to ask, the words that stand for it. */
 export type Target = Transport | string;
@@ -27,20 +28,52 @@ export function yesOption(): Option {
   return new Option('-y, --yes', 'do not ask for confirmation').default(false);
 }
 
+/** The option of every command that can have a danger. */
+export function acceptOption(): Option {
+  return new Option(
+    '--accept <danger:name>',
+    'go on despite this danger, such as second-writer:db; --yes accepts none',
+  ).argParser((list: string, earlier: string[] | undefined) => [
+    ...(earlier ?? []),
+    ...parseAcceptances([list]),
+  ]);
+}
+
+export interface AcceptOpts {
+  readonly yes?: boolean | undefined;
+  readonly accept?: readonly string[] | undefined;
+}
+
+export function mayAsk({ yes }: AcceptOpts): boolean {
+  return !yes && isAttended();
+}
+
+/** Asks about each of these dangers. Returns false if the user declines one, or cannot be asked. */
+export async function askAboutDangers(
+  target: Target,
+  acceptances: readonly string[],
+  opts: AcceptOpts,
+): Promise<boolean> {
+  for (const acceptance of acceptances)
+    if (!mayAsk(opts) || !(await confirm(target, 'critical', `Accept the danger ${acceptance}?`, {})))
+      return false;
+  return true;
+}
+
 /** Whether a user can see a question and answer it. */
-export function isAttended(): boolean {
+function isAttended(): boolean {
   return Boolean(process.stdin.isTTY && process.stderr.isTTY);
 }
 
 /** Returns whether a command may continue. The question is shown after the cluster's name. */
 export async function confirm(
   target: Target,
-  danger: Danger,
+  stake: Stake,
   question: string,
   { yes }: { readonly yes?: boolean | undefined },
 ): Promise<boolean> {
   if (yes) return true;
-  const { hint, consent, unattended } = DANGERS[danger];
+  const { hint, consent, unattended } = STAKES[stake];
   if (unattended === 'continue' && !isAttended()) return true;
   const place = typeof target === 'string' ? target : `Cluster ${await clusterName(target)}`;
   const text = harmless(`${place}: ${question}`);

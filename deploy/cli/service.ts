@@ -2,8 +2,9 @@ import { Command } from 'commander';
 import { callApi, type Transport } from '#proto/api/client.ts';
 import type { PublishedPortJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
 import type { ServiceExplanation } from '#proto/api/services.ts';
-import { invalid, refused } from '#proto/base/errors.ts';
-import { confirm, yesOption } from './confirm.ts';
+import { invalid } from '#proto/base/errors.ts';
+import { withSecondWriterAccepted } from '#proto/types/dangers.ts';
+import { type AcceptOpts, acceptOption, yesOption } from './confirm.ts';
 import { clientFor, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { maybeAwaitCopies } from './lifecycle/stopping.ts';
@@ -19,7 +20,7 @@ import { addCreate } from './service/create.ts';
 import { addExplain } from './service/explain.ts';
 import { addLoad } from './service/load.ts';
 import { addSchedule } from './service/schedule.ts';
-import { secondWriterQuestion } from './service/second-writer.ts';
+import { acceptsSecondWriter } from './service/second-writer.ts';
 import { addUpdate } from './service/update.ts';
 import { withProjectOptions } from './stack/project-options.ts';
 import { addCopy } from './task/copy.ts';
@@ -116,6 +117,7 @@ export function scaleCommand(): Command {
     .description('Set how many replicas services have')
     .option('-d, --detach', 'do not wait until they have converged', false)
     .addOption(yesOption())
+    .addOption(acceptOption())
     .action(scale);
 }
 
@@ -147,24 +149,29 @@ function addChanges(service: Command): void {
 /** Checks all arguments before scaling the first service. */
 async function scale(
   items: readonly string[],
-  opts: { detach: boolean; yes: boolean },
+  opts: AcceptOpts & { detach: boolean },
   command: Command,
 ): Promise<void> {
   const client = clientFor(command);
   const wanted = new Map(items.map(scaleOf));
-  // Scripts rely on `service scale` not to refuse, as with docker.
-  const danger = command.parent?.name() === 'service' ? 'data' : 'critical';
+  const accepting = new Set<string>();
   const scaled = new Map<ServiceJson, number>();
   for (const [name, replicas] of wanted) {
     const service = await callApi(client, 'GET /services/{id}', { id: name });
     const { Spec } = service;
     scaled.set(service, replicas);
     if (!Spec.Mode.Replicated) throw invalid(`${name}: scale can only be used with replicated mode`);
-    const question = secondWriterQuestion(Spec, replicas);
-    if (question && !(await confirm(client, danger, question, opts))) throw refused('Nothing was scaled');
+    const after = { ...Spec, Mode: { Replicated: { Replicas: replicas } } };
+    if (await acceptsSecondWriter(client, service, after, opts)) accepting.add(name);
   }
-  for (const [name, Replicas] of wanted)
-    await change(client, name, (spec) => ({ ...spec, Mode: { Replicated: { Replicas } } }), opts.detach);
+  for (const [name, Replicas] of wanted) {
+    const scaledSpec = (spec: ServiceSpecJson): object => ({
+      ...spec,
+      ...(accepting.has(name) && { Labels: withSecondWriterAccepted(spec.Labels) }),
+      Mode: { Replicated: { Replicas } },
+    });
+    await change(client, name, scaledSpec, opts.detach);
+  }
   if (!opts.detach)
     for (const [service, replicas] of scaled) await maybeAwaitCopies(client, service, replicas);
 }

@@ -43,7 +43,7 @@ import { authWarnings } from './routes/forward-auth.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec, serviceSpecWarnings } from './service-checks.ts';
 import { checkIngress, withNetworkIds } from './service-networks.ts';
-import { secondWriterWarnings, volumeWarnings } from './volume-checks.ts';
+import { refuseSecondWriter, volumeWarnings } from './volume-checks.ts';
 
 export interface ServicesOpts {
   /**
@@ -158,6 +158,7 @@ export class Services {
     checkChange(service.spec, named);
     expectVersion(service, version);
     this.#check(named, service.id);
+    refuseSecondWriter(service, named);
     const { task, warnings } = await this.#pinned(service, named, by);
     let ofWrite: Warnings = [];
     await this.#write({ ...named, task }, service, async (expects) => {
@@ -178,8 +179,7 @@ export class Services {
     const ofStop = service.stopped
       ? [`service ${named.name} is stopped: the change takes effect with "shoal start ${named.name}"`]
       : [];
-    const ofWriters = secondWriterWarnings(service.spec, named);
-    return [...ofWriters, ...this.#specWarnings(service.id, named), ...warnings, ...ofWrite, ...ofStop];
+    return [...this.#specWarnings(service.id, named), ...warnings, ...ofWrite, ...ofStop];
   }
 
   /**

@@ -1,8 +1,11 @@
-import { secondWriterText } from '#proto/text/second-writer.ts';
+import { refused } from '#proto/base/errors.ts';
+import { acceptsByLabel, replicasMaxOf, secondWriterText } from '#proto/types/dangers.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
-import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
@@ -37,22 +40,13 @@ export function volumeWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec
   return [...new Set(warnings)].slice(0, WARNINGS_MAX);
 }
 
-/** Returns a warning if a change gives a service's files a second writer, at once or by autoscaling. */
-export function secondWriterWarnings(before: ServiceSpec, after: ServiceSpec): string[] {
-  const mounts = after.task.container.mounts ?? [];
-  const text = secondWriterText({
-    name: after.name,
-    from: replicasMaxOf(before),
-    to: replicasMaxOf(after),
-    mounts,
-  });
-  return text === undefined ? [] : [`${text}, which must have only 1 replica`];
-}
-
-function replicasMaxOf(spec: ServiceSpec): number {
-  return spec.mode.kind === 'replicated'
-    ? Math.max(spec.mode.replicas, settingsOf(spec).replicasMax ?? 0)
-    : 0;
+/** Throws FAILED_PRECONDITION if a change gives a service's data a second writer, and its label does not accept that. */
+export function refuseSecondWriter(service: Service, after: ServiceSpec): void {
+  const text = acceptsByLabel(after, 'second-writer') ? undefined : secondWriterText(service, after);
+  if (text !== undefined)
+    throw refused(
+      `${text}. If you mean it, give the service the label ${SERVICE_SETTINGS.accepts.label}=second-writer, with "docker service update --label-add" or under deploy.labels`,
+    );
 }
 
 function dumpWarnings({ source, volume }: NamedMount): string[] {

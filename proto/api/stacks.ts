@@ -76,6 +76,8 @@ export interface DeploymentRequest extends StackJson {
   readonly Unbuilt?: readonly string[];
   /** Chosen by the client. A request that is repeated with the same id stores no second deployment. */
   readonly RequestID?: string;
+  /** The dangers that do not stop the deployment, as `Accept` of the plan's dangers names them. */
+  readonly Accept?: readonly string[];
   readonly KeepOthers?: boolean;
   readonly Replace?: boolean;
   /** Nanoseconds; 5 seconds if absent. */
@@ -133,7 +135,7 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   /** The volumes and bind mounts of the changed services that have no backup, and get none. Absent if there is none. */
   readonly WithoutBackup?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
-  readonly Dangers: readonly StackProblem[];
+  readonly Dangers: readonly StackDanger[];
   /** The services of `PullPolicies` whose images were found. Absent without policies. */
   readonly FoundByPolicy?: readonly string[];
   /** Those of `Warnings` that have another level than `warning`. Absent if there is none. */
@@ -262,6 +264,8 @@ export interface StackRemovalView {
   readonly Kept: readonly RemovedObjectView[];
   /** What was removed, and is not gone yet. An object with a reason will not go soon. */
   readonly Pending: readonly RemovedObjectView[];
+  /** Absent if there is none. */
+  readonly Dangers?: readonly StackDanger[];
   /** The leader has not ended an earlier removal. */
   readonly Removing?: boolean;
   readonly Preview?: PreviewJson;
@@ -302,6 +306,12 @@ export interface StackProblem {
   /** The key in the Compose file, such as `ports` or `deploy.placement.constraints`. */
   readonly Key?: string;
   readonly Message: string;
+}
+
+/** A change that can lose or expose data, or drop requests. */
+export interface StackDanger extends StackProblem {
+  /** The request is refused unless it accepts this, such as `second-writer:db`. Absent if it does, or if the change only warns. */
+  readonly Accept?: string;
 }
 
 /**
@@ -364,6 +374,8 @@ export interface StackRollbackQuery {
   readonly deployment?: number;
   /** Returns only the plan. */
   readonly 'dry-run'?: boolean;
+  /** The dangers that do not stop the rollback, separated by commas. */
+  readonly accept?: string;
   /** The request has a body. */
   readonly logins?: boolean;
   /** A repeated request with this id starts no second rollback. */
@@ -405,9 +417,10 @@ export const STACK_ROUTES = {
     'deploy',
   ),
   /** Removes a stack with its history. With `volumes`, the leader then deletes the volumes that it has created. */
-  'DELETE /shoal/stacks/{name}': operation<{ query: { volumes?: boolean }; reply: StackRemovalView }>(
-    'deploy',
-  ),
+  'DELETE /shoal/stacks/{name}': operation<{
+    query: { volumes?: boolean; accept?: string };
+    reply: StackRemovalView;
+  }>('deploy'),
   /** Rolls back the unfinished deployments of a stack, or only one. */
   'POST /shoal/stacks/{name}/abort': operation<{ query: { deployment?: number }; reply: AbortedView }>(
     'deploy',

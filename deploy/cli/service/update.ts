@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { ServiceSpecJson } from '#proto/api/docker.ts';
-import { invalid, refused } from '#proto/base/errors.ts';
-import { confirm, yesOption } from '../confirm.ts';
+import { invalid } from '#proto/base/errors.ts';
+import { withSecondWriterAccepted } from '#proto/types/dangers.ts';
+import { type AcceptOpts, acceptOption, yesOption } from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import { maybeAwaitCopies } from '../lifecycle/stopping.ts';
 import { IMAGE } from './options/container.ts';
@@ -10,7 +11,7 @@ import type { EditContext } from './options/edits.ts';
 import { type Flag, GivenFlags, switchFlag } from './options/flags.ts';
 import { editedSpec, SPEC_FLAGS } from './options/table.ts';
 import { DETACH, NO_RESOLVE, QUIET, REQUEST_FLAGS, sendSpec, waitUnlessDetached } from './requests.ts';
-import { secondWriterQuestion } from './second-writer.ts';
+import { acceptsSecondWriter } from './second-writer.ts';
 
 const ROLLBACK = switchFlag('--rollback', 'restore the spec before the last change');
 const WITH_ROLLBACK: readonly Flag<unknown>[] = [ROLLBACK, DETACH, QUIET];
@@ -21,12 +22,13 @@ export function addUpdate(service: Command): void {
   const given = new GivenFlags(command, 'update', [...REQUEST_FLAGS, ROLLBACK, ...SPEC_FLAGS]);
   command
     .addOption(yesOption())
-    .action((name: string, opts: { yes: boolean }) =>
+    .addOption(acceptOption())
+    .action((name: string, opts: AcceptOpts) =>
       update(name, { client: clientFor(command), given, command: 'update' }, opts),
     );
 }
 
-async function update(name: string, context: EditContext, opts: { readonly yes: boolean }): Promise<void> {
+async function update(name: string, context: EditContext, opts: AcceptOpts): Promise<void> {
   const { client, given } = context;
   const isRollback = given.last(ROLLBACK) ?? false;
   if (isRollback && given.flags.some((flag) => !WITH_ROLLBACK.includes(flag)))
@@ -40,11 +42,11 @@ async function update(name: string, context: EditContext, opts: { readonly yes: 
     ...(given.last(IMAGE) !== undefined && { resolveImage: given.last(NO_RESOLVE) ? '0' : '1' }),
   };
   const spec = await editedSpec({ ...service.Spec }, context);
-  const { Mode, TaskTemplate }: ServiceSpecJson = { ...service.Spec, ...spec };
-  const replicas = Mode.Replicated?.Replicas ?? 0;
-  const question = secondWriterQuestion({ ...service.Spec, TaskTemplate }, replicas);
-  if (question && !(await confirm(client, 'data', question, opts))) throw refused('nothing was changed');
-  await sendSpec('POST /services/{id}/update', { id: service.ID, query }, spec, context);
+  const wanted: ServiceSpecJson = { ...service.Spec, ...spec };
+  const replicas = wanted.Mode.Replicated?.Replicas ?? 0;
+  const isAccepted = await acceptsSecondWriter(client, service, wanted, opts);
+  const sent = isAccepted ? { ...spec, Labels: withSecondWriterAccepted(wanted.Labels) } : spec;
+  await sendSpec('POST /services/{id}/update', { id: service.ID, query }, sent, context);
   console.log(name);
   await waitUnlessDetached(service.ID, context, isRollback ? undefined : service);
   if (!given.last(DETACH)) await maybeAwaitCopies(client, service, replicas);

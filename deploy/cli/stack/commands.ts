@@ -1,5 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { Command, Option } from 'commander';
+import { acceptOption } from '../confirm.ts';
 import { collectValues } from '../context.ts';
 import { addList, type ListOpts } from '../list.ts';
 import { parseExpiry, parseNanoseconds, parseWhole } from '../option-values.ts';
@@ -25,6 +26,7 @@ export function deployCommand(): Command {
   );
   return withFileOptions(command)
     .option('-y, --yes', 'do not ask; without a terminal it never asks', false)
+    .addOption(acceptOption())
     .option('--dry-run', 'show the plan; build and change nothing', false)
     .option('--json', 'print the plan and the result as JSON, and all text to standard error', false)
     .option('-d, --detach', 'do not wait until the deployment has ended', false)
@@ -145,6 +147,7 @@ export function rollbackCommand(): Command {
   )
     .description('Roll a stack back to an earlier deployment')
     .option('-y, --yes', 'do not ask; only "shoal rollback" at a terminal asks', false)
+    .addOption(acceptOption())
     .option('-d, --detach', 'do not wait until the services have converged', false)
     .option('--dry-run', 'show what would change, and change nothing', false)
     .action(async (...args: StackArguments) => {
@@ -175,6 +178,7 @@ function addRemove(stack: Command): void {
     )
     .option('--dry-run', 'show what would go, and change nothing', false)
     .option('-y, --yes', 'do not ask', false)
+    .addOption(acceptOption())
     .option('--json', 'print the plan as JSON, and all text to standard error', false)
     .action(async (name: string | undefined, opts: RemoveOpts, command: Command) =>
       (await import('./remove.ts')).removeStack(name, opts, command),

@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import type { DeploymentRequest, StackPlanView } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import { unacceptedText } from '#proto/text/plans/dangers.ts';
 import { noticesOf } from '#proto/text/plans/notices.ts';
 import { clusterName, planHeading } from '../cluster-name.ts';
+import { mayAsk } from '../confirm.ts';
 import { openBoard } from './board.ts';
 import { withPlannedPulls } from './build/pulls.ts';
 import { type Run, type RunOutcome, refuse } from './deploy-run.ts';
@@ -21,8 +23,11 @@ export async function offer(
   unbuilt: readonly string[] = [],
 ): Promise<RunOutcome> {
   const { opts, stack, out, errors, notices, client } = run;
-  const accept = async (): Promise<RunOutcome> => ({
-    ...(await submit(run, withPlannedPulls(request, plan))),
+  const accept = async (more: readonly string[] = []): Promise<RunOutcome> => ({
+    ...(await submit(run, {
+      ...withPlannedPulls(request, plan),
+      Accept: [...(request.Accept ?? []), ...more],
+    })),
     plan,
   });
   notices.add(noticesOf(plan));
@@ -37,9 +42,16 @@ export async function offer(
   printStackPlan(out, await planHeading(client, stack.name), plan, notices);
   notices.printBroken();
   const subject = opts.only ? `only ${opts.only.join(', ')} of ${stack.name}` : stack.name;
-  if (await confirmPlan(client, stack, `Deploy ${subject}?`, opts)) return await accept();
-  errors.print(['Nothing was deployed.']);
-  return { exitCode: EXIT.notDeployed, plan };
+  const accepted = await confirmPlan(
+    client,
+    stack,
+    { question: `Deploy ${subject}?`, dangers: plan.Dangers },
+    opts,
+  );
+  if (accepted) return await accept(accepted);
+  const Message = mayAsk(opts) ? 'Nothing was deployed.' : unacceptedText(stack.name, plan.Dangers);
+  errors.print([Message]);
+  return { exitCode: EXIT.notDeployed, plan, ...(!mayAsk(opts) && { problems: [{ Message }] }) };
 }
 
 async function upToDateLine({

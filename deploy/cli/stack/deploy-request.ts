@@ -2,7 +2,7 @@ import type { DeploymentRequest, StackPlanView } from '#proto/api/stacks.ts';
 import { asWarning } from '#proto/text/deployment-problems.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { type Preview, previewImagePrefixOf } from '#proto/types/previews.ts';
-import { policiesFor } from './build/pulls.ts';
+import { acceptedPulls, policiesFor } from './build/pulls.ts';
 import { buildFor, imageOf } from './build/run-builds.ts';
 import type { Run } from './deploy-run.ts';
 import { gitCommitOf } from './git-commit.ts';
@@ -42,6 +42,7 @@ export async function requestOf(run: Run): Promise<DeploymentRequest> {
   return {
     ...stack,
     PullPolicies: policiesFor(run.loaded, run.opts),
+    Accept: [...(run.opts.accept ?? []), ...acceptedPulls(run.loaded, run.opts)],
     RegistryAuth: Object.fromEntries(logins),
     KeepOthers: keepOrphans || run.opts.only !== undefined,
     Replace: replace,

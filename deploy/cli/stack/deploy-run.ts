@@ -22,6 +22,7 @@ export interface DeployOpts extends PullOpts, ProjectOpts {
   readonly verbose?: boolean;
   readonly json: boolean;
   readonly yes?: boolean;
+  readonly accept?: readonly string[];
   readonly dryRun?: boolean;
   readonly detach?: boolean;
   readonly replace?: boolean;

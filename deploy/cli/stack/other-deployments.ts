@@ -1,6 +1,7 @@
-import type { DeploymentView, StackBaseline } from '#proto/api/stacks.ts';
+import type { DeploymentView, StackBaseline, StackDanger } from '#proto/api/stacks.ts';
 import { refused } from '#proto/base/errors.ts';
-import { confirm, isAttended, type Target } from '../confirm.ts';
+import { unacceptedOf } from '#proto/text/plans/dangers.ts';
+import { askAboutDangers, confirm, mayAsk, type Target } from '../confirm.ts';
 import { unlessNotFound } from '../progress/retry.ts';
 import type { StackClient } from './stack-client.ts';
 
@@ -21,15 +22,21 @@ export async function trackDeployments(stack: StackClient): Promise<() => Promis
       .map(({ Deployment, Authors = [] }) => `deployment ${Deployment} by ${Authors.join(', ')}`);
 }
 
-/** Returns whether the plan that was just shown may be applied. */
+/**
+ * Asks about the plan that was just shown, and about each of its dangers. Returns those that the user has accepted; undefined if the user
+ * declines, or if a danger stays unaccepted because no user can be asked.
+ */
 export async function confirmPlan(
   target: Target,
   stack: StackClient,
-  question: string,
+  { question, dangers }: { readonly question: string; readonly dangers: readonly StackDanger[] },
   opts: { readonly yes?: boolean },
-): Promise<boolean> {
-  if (opts.yes || !isAttended()) return true;
-  return await askAboutPlan(stack, () => confirm(target, 'reversible', question, opts));
+): Promise<string[] | undefined> {
+  const open = unacceptedOf(dangers);
+  if (!mayAsk(opts)) return open.length === 0 ? [] : undefined;
+  const ask = (): Promise<boolean> =>
+    open.length > 0 ? askAboutDangers(target, open, opts) : confirm(target, 'reversible', question, opts);
+  return (await askAboutPlan(stack, ask)) ? open : undefined;
 }
 
 /** Returns the user's answer. Throws if the user agrees to a plan that another deployment has outdated meanwhile. */

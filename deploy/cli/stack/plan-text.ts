@@ -1,4 +1,4 @@
-import type { StackPlanView } from '#proto/api/stacks.ts';
+import type { StackDanger, StackPlanView } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
 import type { Terminal } from '../terminal.ts';
@@ -14,8 +14,19 @@ export function printStackPlan(
   terminal.print([title], 'bold');
   terminal.print(changeLines(plan).map((line) => `  ${line}`));
   notices?.printNotes();
+  printDangers(terminal, plan.Dangers);
+}
+
+export function printDangers(terminal: Terminal, all: readonly StackDanger[]): void {
+  const { warnings = [], dangers = [] } = Object.groupBy(all, ({ Accept }) =>
+    Accept ? 'dangers' : 'warnings',
+  );
   terminal.print(
-    plan.Dangers.map((danger) => `DANGER: ${formatProblem(danger)}`),
+    warnings.map((warning) => `Warning: ${formatProblem(warning)}`),
+    'yellow',
+  );
+  terminal.print(
+    dangers.map((danger) => `DANGER (${danger.Accept}): ${formatProblem(danger)}`),
     ['bold', 'red'],
   );
 }

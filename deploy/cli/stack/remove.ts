@@ -2,16 +2,18 @@ import type { Command } from 'commander';
 import { callApi, type Transport } from '#proto/api/client.ts';
 import type { StackRemovalView } from '#proto/api/stacks.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
+import { unacceptedOf, unacceptedText } from '#proto/text/plans/dangers.ts';
 import { removalLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { previewStackOf } from '#proto/types/previews.ts';
 import { planHeading } from '../cluster-name.ts';
-import { confirm, type Danger } from '../confirm.ts';
+import { askAboutDangers, confirm, type Stake } from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
 import { unlessNotFound } from '../progress/retry.ts';
 import { DONE, waitUntil } from '../progress/wait.ts';
 import { outputFor } from '../terminal.ts';
 import { requireManager } from './manager-check.ts';
+import { printDangers } from './plan-text.ts';
 import { previewOf } from './preview.ts';
 import { namedStackOf, stackFor } from './project-stack.ts';
 import { StackClient } from './stack-client.ts';
@@ -21,6 +23,7 @@ export interface RemoveOpts {
   readonly preview?: string;
   readonly dryRun: boolean;
   readonly yes: boolean;
+  readonly accept?: readonly string[];
   readonly json: boolean;
 }
 
@@ -54,22 +57,23 @@ export async function removeStack(
     throw refused(`stack ${name} is not that preview. Nothing was removed`);
   out.print([await planHeading(client, name)], 'bold');
   out.print(removalLines(plan).map((line) => `  ${line}`));
+  const dangers = plan.Dangers?.filter(({ Accept = '' }) => !opts.accept?.includes(Accept)) ?? [];
+  printDangers(out, dangers);
   if (opts.dryRun) return;
+  if (!(await askAboutDangers(client, unacceptedOf(dangers), opts)))
+    throw refused(unacceptedText(name, dangers));
   const isNamed = preview !== undefined || namedStackOf(command, given) !== undefined;
   if (!(await confirm(client, ...questionOf(name, plan, isNamed), opts)))
     throw refused('Nothing was removed');
   // A repeated request finds nothing if the first has been carried out.
-  await unlessNotFound(stack.ask('DELETE /shoal/stacks/{name}', { query }));
+  const accept = unacceptedOf(plan.Dangers ?? []).join() || undefined;
+  await unlessNotFound(stack.ask('DELETE /shoal/stacks/{name}', { query: { ...query, accept } }));
   await awaitEnd(client, name);
   out.print([`${name} is removed.`]);
 }
 
 /** A script needs --yes to delete data that is no preview's, and if it names no stack: its argument may be an unset variable. */
-function questionOf(
-  name: string,
-  { Objects, Preview }: StackRemovalView,
-  isNamed: boolean,
-): [Danger, string] {
+function questionOf(name: string, { Objects, Preview }: StackRemovalView, isNamed: boolean): [Stake, string] {
   if (Preview === undefined && Objects.some(({ Kind }) => Kind === 'volume'))
     return ['critical', `This deletes the data of ${name}.`];
   return [isNamed ? 'reversible' : 'critical', `Remove ${name}?`];

@@ -3,9 +3,11 @@ import type { Command } from 'commander';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
 import { refused } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { unacceptedText } from '#proto/text/plans/dangers.ts';
 import { noticesOf } from '#proto/text/plans/notices.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clusterName } from '../cluster-name.ts';
+import { mayAsk } from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { NoticePrinter } from './notice-printer.ts';
@@ -28,6 +30,7 @@ const ROLLBACK = 'POST /shoal/stacks/{name}/rollback';
 interface RollbackOpts {
   readonly detach?: boolean;
   readonly yes?: boolean;
+  readonly accept?: readonly string[];
   readonly dryRun?: boolean;
 }
 
@@ -41,11 +44,22 @@ export function rollBackStack(
   return exitWith(async () => {
     const client = clientFor(command);
     const modules = watchModules(new StackClient(name, client), {});
-    const plan = await showPlan(number, await clusterName(client), modules);
+    const plan = await showPlan(
+      { deployment: number, accept: opts.accept?.join() },
+      await clusterName(client),
+      modules,
+    );
     if (opts.dryRun || plan.Unchanged) return EXIT.deployed;
-    if (!(await confirmPlan(client, modules.stack, `Roll back ${name}?`, opts)))
-      throw refused('Nothing was rolled back');
-    return (await restore(plan, opts, modules)).exitCode;
+    const { Dangers: dangers } = plan;
+    const accepted = await confirmPlan(
+      client,
+      modules.stack,
+      { question: `Roll back ${name}?`, dangers },
+      opts,
+    );
+    if (!accepted) throw refused(mayAsk(opts) ? 'Nothing was rolled back' : unacceptedText(name, dangers));
+    return (await restore(plan, { ...opts, accept: [...(opts.accept ?? []), ...accepted] }, modules))
+      .exitCode;
   });
 }
 
@@ -57,7 +71,12 @@ async function restore(
 ): Promise<Outcome> {
   const body = { RegistryAuth: await loginsFor(Pulls, modules) };
   using interrupt = catchInterrupt();
-  const query = { deployment: target, 'request-id': randomUUID(), logins: true };
+  const query = {
+    deployment: target,
+    accept: opts.accept?.join() || undefined,
+    'request-id': randomUUID(),
+    logins: true,
+  };
   const sent = await submitChange(
     (wait) => modules.stack.submit(ROLLBACK, { query, body }, wait) as Promise<StackRollbackView>,
     modules,
@@ -93,11 +112,11 @@ async function loginsFor(
 
 /** Prints what a rollback changes, and returns its plan. Throws its problems. */
 async function showPlan(
-  number: number | undefined,
+  wanted: { readonly deployment: number | undefined; readonly accept: string | undefined },
   cluster: string,
   { stack, out, errors }: WatchModules,
 ): Promise<RollbackPlanView> {
-  const query = { deployment: number, 'dry-run': true };
+  const query = { ...wanted, 'dry-run': true };
   const plan = (await stack.ask(ROLLBACK, { query })) as RollbackPlanView;
   if (plan.Problems.length > 0) throw refused(plan.Problems.map(formatProblem).join('\n'));
   const title = `Rollback of ${stack.name} to deployment ${plan.Restores} on cluster ${cluster}`;

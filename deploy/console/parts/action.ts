@@ -29,6 +29,8 @@ export interface Action<Values extends object = object> {
   readonly command: (values: Values) => readonly string[] | string;
   /** Returns what would happen, and changes nothing. If it throws, the action cannot be confirmed. */
   readonly plan: (values: Values, signal: AbortSignal) => Content | Promise<Content>;
+  /** Returns true while the plan has a danger whose box is not ticked. */
+  readonly hasOpenDanger?: (values: Values) => boolean;
   /** Carries it out, and returns what has happened. */
   readonly run: (values: Values) => Promise<Content>;
 }
@@ -118,7 +120,8 @@ function ActionDialog<Values extends object>({ action }: { readonly action: Acti
   // Without a connection, the reply may never come.
   const isLocked = isBusy && isLive;
   const plan = usePlan(action, values, isLive);
-  const isReady = plan !== undefined && plan.error === undefined && !isBusy;
+  const isReady =
+    plan !== undefined && plan.error === undefined && !isBusy && !action.hasOpenDanger?.(values);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (!isReady) return;

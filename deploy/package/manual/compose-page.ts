@@ -108,8 +108,8 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   cannot delete it. Run \`shoal volume reset VOLUME\` instead, as the warning says: it restarts the tasks with the project's version.
 - **A file that a task has deleted comes back when the project changes it.** A file or directory with a mount of its own comes back, with the
   project's content, whenever a task with that mount starts. Data does not come back: as in Docker, a missing path becomes an empty directory.
-- **If you remove the last writable mount, read-only mounts get the project's files again.** They no longer see what tasks have written, and the plan says
-  \`DANGER\`. The data stays in the volume. To keep using it, remove \`:ro\` from one mount. Mounts of a missing or empty directory keep the volume anyway.
+- **If you remove the last writable mount, read-only mounts get the project's files again.** They no longer see what tasks have written, and the plan
+  warns of that. The data stays in the volume. To keep using it, remove \`:ro\` from one mount. Mounts of a missing or empty directory keep the volume anyway.
 
 The volume is named after the path, such as \`shop_data-1a2b3c4d\`, and has the directory below \`files\`. A renamed directory is another volume. Nothing is
 copied back to your machine. The long syntax has two extensions:

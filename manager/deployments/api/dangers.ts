@@ -1,55 +1,92 @@
-import type { StackProblem } from '#proto/api/stacks.ts';
+import type { StackDanger, StackProblem } from '#proto/api/stacks.ts';
 import { problemAt } from '#proto/text/deployment-problems.ts';
+import { type DangerKind, dataMountsOf, secondWriterText } from '#proto/types/dangers.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
-import { parseImageName } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
-import { currentPinWithPlatforms } from '../../control/image-pin.ts';
+import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { pendingSpecsOf } from '../../control/pending-deployments.ts';
-import { secondWriterWarnings } from '../../control/volume-checks.ts';
 import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
 import { mayBeScript } from '../../orchestrator/steps.ts';
 import type { StoreView } from '../../store/view.ts';
+import { dangerAt } from '../control/acceptance.ts';
+import { imageBeforeMove } from '../control/images.ts';
 import { isTie } from '../control/places/shared-volumes.ts';
-import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
+import type { PreparedStack } from '../control/prepare.ts';
+import { volumeMountsOf } from '../control/volumes.ts';
 import { isPublishedBy } from '../plan/conflicts.ts';
 import { changesTasks, isUnchangedButScaled } from '../plan/wanted-spec.ts';
-import { createdServicesOf, type Outline } from './outline.ts';
+import { abandonsData, foreignWriters, lostMounts, revivedData } from './data-dangers.ts';
+import { createdServicesOf, type Outline, type ServiceWrite } from './outline.ts';
 import { hiddenFolders, leftFolders } from './places.ts';
 
 /** A range of ports can have thousands. */
 const PORTS_NAMED_MAX = 5;
 
-/** Returns the changes of a deployment that can lose data or requests. */
-export function dangersOf(
-  view: StoreView,
-  stack: string,
-  { writes, removed, deployment }: Outline,
-): StackProblem[] {
-  const wanted = deployment.spec.services;
-  const ofChanged = writes.flatMap(({ before, spec }) => {
-    const at = (key: string, messages: readonly string[]): StackProblem[] =>
-      messages.map((message) => problemAt(stack, { service: spec.name, key }, message));
-    const hidden = at('volumes', hiddenFolders(view, before?.spec, spec));
-    if (before === undefined) return hidden;
-    return [
-      ...hidden,
-      ...at('volumes', [...lostMounts(view, before.spec, spec), ...leftFolders(view, before.spec, spec)]),
-      ...at('deploy.replicas', secondWriterWarnings(before.spec, spec)),
-      ...at('deploy.placement.constraints', lostConstraints(before.spec, spec)),
-      ...at('image', deployment.spec.restores === undefined ? movedTags(before.spec, spec) : []),
-      ...at('volumes', cutFirstStarts(view, before, spec)),
-      ...at('ports', lostPorts(before.spec, spec, wanted)),
-    ];
+/** The ports on which databases and caches listen by default. */
+const DATABASE_PORTS = new Set([
+  1433, 1521, 2379, 3306, 5432, 5984, 6379, 6432, 7687, 8086, 8123, 9042, 9200, 11211, 26257, 27017, 28015,
+]);
+
+/** Returns the changes of a deployment that can lose or expose data, or drop requests. */
+export function dangersOf(view: StoreView, prepared: PreparedStack, outline: Outline): StackDanger[] {
+  const { writes, removed, deployment } = outline;
+  const { stack } = prepared;
+  const ofRemoved = removed.map(({ spec }) => {
+    const text = removalText(spec, deployment.spec.services);
+    return abandonsData(view, outline, spec)
+      ? dangerAt(stack, spec, { kind: 'removal' }, text)
+      : problemAt(stack, { service: spec.name }, text);
   });
-  const ofRemoved = removed.map(({ spec }) =>
-    problemAt(stack, { service: spec.name }, removalText(spec, wanted)),
-  );
-  return [...ofChanged, ...ofRemoved, ...undoneChanges(view, deployment)];
+  const ofWrites = writes.flatMap((write) => dangersOfWrite(view, prepared, write));
+  return [...ofWrites, ...ofRemoved, ...undoneChanges(view, deployment)];
+}
+
+function dangersOfWrite(
+  view: StoreView,
+  prepared: PreparedStack,
+  { before, spec }: ServiceWrite,
+): StackDanger[] {
+  const { stack, movedTags } = prepared;
+  const { restores, services: wanted } = prepared.spec;
+  const warn = (key: string, messages: readonly string[]): StackDanger[] =>
+    messages.map((message) => problemAt(stack, { service: spec.name, key }, message));
+  const stop = (kind: DangerKind, key: string, messages: readonly string[]): StackDanger[] =>
+    messages.map((message) => dangerAt(stack, spec, { kind, key }, message));
+  const ofAny = [
+    ...stop('data-left', 'volumes', hiddenFolders(view, before?.spec, spec)),
+    ...stop('old-data', 'volumes', restores === undefined ? [] : revivedData(view, stack, spec)),
+    ...stop('second-writer', 'volumes', foreignWriters(view, stack, spec)),
+    ...stop('database-port', 'ports', openedDatabasePorts(before?.spec, spec)),
+  ];
+  if (before === undefined) return ofAny;
+  const moves = restores === undefined ? tagMoves(before.spec, spec) : [];
+  return [
+    ...ofAny,
+    ...lostMounts(view, stack, before.spec, spec),
+    ...stop('data-left', 'volumes', leftFolders(view, before.spec, spec)),
+    ...stop('second-writer', 'deploy.replicas', [secondWriterText(before, spec) ?? []].flat()),
+    ...warn('deploy.placement.constraints', lostConstraints(before.spec, spec)),
+    ...(movedTags?.includes(spec.name) ? stop('moved-tag', 'image', moves) : warn('image', moves)),
+    ...warn('volumes', cutFirstStarts(view, before, spec)),
+    ...warn('ports', lostPorts(before.spec, spec, wanted)),
+  ];
+}
+
+function openedDatabasePorts(before: ServiceSpec | undefined, after: ServiceSpec): string[] {
+  const isNew = ({ publishedPort, targetPort }: PortConfig): boolean =>
+    !before?.endpoint?.ports?.some(
+      (old) => old.targetPort === targetPort && (!publishedPort || old.publishedPort === publishedPort),
+    );
+  return publishedPortsOf(after)
+    .filter((port) => port.protocol === 'tcp' && DATABASE_PORTS.has(port.targetPort) && isNew(port))
+    .slice(0, PORTS_NAMED_MAX)
+    .map(
+      ({ publishedPort, targetPort }) =>
+        `the database port ${targetPort} is published on every address, and the node's firewall does not stop it. Other services need no published port. For your own tools, write "127.0.0.1:${publishedPort || targetPort}:${targetPort}"`,
+    );
 }
 
 /** The tasks of a removed service are gone, so a rollback cannot tell a finished script from a worker, and starts it. */
@@ -120,57 +157,13 @@ function removalText(spec: ServiceSpec, wanted: readonly ServiceSpec[]): string 
   return parts.join('; ');
 }
 
-/** Returns the mounts whose data outlives a task: named volumes, and folders of the node that the service may write. */
-function lastingMountsOf(spec: ServiceSpec): Mount[] {
-  const binds =
-    spec.task.container.mounts?.filter(({ type, readOnly }) => type === 'bind' && !readOnly) ?? [];
-  return [...volumeMountsOf(spec), ...binds];
-}
-
-/** Images that a deployment has built are named with their digests, so they do not count. */
-function movedTags(before: ServiceSpec, after: ServiceSpec): string[] {
-  const { container, pinned } = after.task;
-  const name = parseImageName(container.image);
-  if (name === undefined || name.digest !== undefined || pinned === undefined) return [];
-  const running = currentPinWithPlatforms(before.task, name)?.image;
-  const data = lastingMountsOf(after).filter(
-    ({ readOnly, source }) => !readOnly && !source?.endsWith('.sock'),
-  );
-  if (
-    running === undefined ||
-    parseImageName(running)?.digest === parseImageName(pinned.image)?.digest ||
-    data.length === 0
-  )
-    return [];
+function tagMoves(before: ServiceSpec, after: ServiceSpec): string[] {
+  const running = imageBeforeMove(before, after);
+  if (running === undefined) return [];
+  const targets = dataMountsOf(after).map(({ target }) => target);
   return [
-    `the tag ${container.image} has moved to another image, which may convert the data at ${data.map(({ target }) => target).join(', ')} for good. Back it up first. To pull only on request, write "pull_policy: missing"; to keep the running image, write "image: ${running}"`,
+    `the tag ${after.task.container.image} has moved to another image, which may convert the data at ${targets.join(', ')} for good. Back it up first. To pull only on request, write "pull_policy: missing"; to follow the tag, "pull_policy: always"; to keep the running image, write "image: ${running}"`,
   ];
-}
-
-function lostMounts(view: StoreView, before: ServiceSpec, after: ServiceSpec): string[] {
-  const mounts = lastingMountsOf(after);
-  return lastingMountsOf(before).flatMap((old) => {
-    const same = mounts.filter(({ source }) => source === old.source);
-    if (same.some(({ target }) => target === old.target)) return [];
-    const fate = same[0]
-      ? `moves from ${old.target} to ${same[0].target}`
-      : `is no longer used at ${old.target}; its data stays`;
-    const next = mounts.find(({ target }) => target === old.target);
-    return [`${mountName(old)} ${fate}${next ? `. The service gets ${successorText(view, next)}` : ''}`];
-  });
-}
-
-function successorText(view: StoreView, mount: Mount): string {
-  const place = `${mountName(mount)} there`;
-  if (mount.type !== 'volume' || hasVolume(view, mount.source ?? '')) return place;
-  const { folder, filesImage, dataImage } = volumeSettingsOf(mount.volume);
-  return folder && (filesImage || dataImage)
-    ? `the new ${place}, filled from your copy of ${folder}. What the service has written on the cluster is not copied`
-    : `the new, empty ${place}`;
-}
-
-function mountName({ type, source }: Mount): string {
-  return `${type === 'volume' ? 'volume' : 'host path'} ${source}`;
 }
 
 function lostConstraints(before: ServiceSpec, after: ServiceSpec): string[] {

@@ -8,12 +8,14 @@ import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { type Handlers, numberQuery } from '../../api/handlers.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
+import { acceptedBy, refuseDangers } from '../control/acceptance.ts';
 import { PLANS_WAITING_MAX } from '../forecast/routes.ts';
 import { type HistoryEntry, historyOf } from '../history/history.ts';
 import { imagesWithLogins } from '../history/logins.ts';
 import { loginsIn } from './logins.ts';
 import type { DeploymentManager } from './manager.ts';
-import { planStack } from './plan.ts';
+import { outlineOf } from './outline.ts';
+import { allDangersOf, planStack } from './plan.ts';
 
 /** Returns the routes that list and restore the deployments of a stack. */
 export function stackHistoryRoutes({ reads, writes }: Handlers<DeploymentManager>): Route[] {
@@ -63,22 +65,30 @@ async function planRollback(
   control.checkDeployment(prepared);
   const Pulls = imagesWithLogins(store.view(), prepared.spec.services);
   return json({
-    ...(await planStack(store.copy(), asStoredFor(request.caller, prepared), request.signal)),
+    ...(await planStack(
+      store.copy(),
+      { ...asStoredFor(request.caller, prepared), accepted: acceptedBy(request.query) },
+      request.signal,
+    )),
     Restores: prepared.restores,
     ...(Object.keys(Pulls).length > 0 && { Pulls }),
   });
 }
 
 async function rollBack(
-  { control }: DeploymentManager,
+  { control, store }: DeploymentManager,
   request: ApiRequest,
 ): Promise<Answer<'POST /shoal/stacks/{name}/rollback'>> {
-  const { services, restores, deployment, warnings } = await control.stackRollbacks.start(
-    request.ref,
-    numberQuery(request, 'deployment'),
-    request.query.get('request-id') ?? undefined,
-    loginsIn(boolQuery(request.query, 'logins') ? await request.json<unknown>() : undefined),
-  );
+  const accepted = acceptedBy(request.query);
+  const { services, restores, deployment, warnings } = await control.stackRollbacks.start(request.ref, {
+    number: numberQuery(request, 'deployment'),
+    requestId: request.query.get('request-id') ?? undefined,
+    logins: loginsIn(boolQuery(request.query, 'logins') ? await request.json<unknown>() : undefined),
+    check(prepared) {
+      const outline = outlineOf(store.copy(), prepared);
+      refuseDangers(request.ref, allDangersOf(store.view(), { ...prepared, accepted }, outline));
+    },
+  });
   return json({
     Services: services,
     Restores: restores,

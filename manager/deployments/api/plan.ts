@@ -1,10 +1,11 @@
 import type { ObjectPlan } from '#proto/api/plans.ts';
-import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import type { StackDanger, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { asNote, asWarning, Findings } from '#proto/text/deployment-problems.ts';
 import { noticeFields } from '#proto/text/plans/notices.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
+import { acceptanceOf } from '#proto/types/dangers.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -22,6 +23,7 @@ import { lacksBackup, unsavedHostFolders } from '../../orchestrator/volumes/reco
 import { lossesOfStart } from '../../orchestrator/volumes/stopped-users.ts';
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
+import { withAccepted } from '../control/acceptance.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { expiryChangeOf } from '../control/prepare.ts';
 import { isRotated } from '../control/rotated.ts';
@@ -86,7 +88,7 @@ export async function planStack(
     ...backupsOf(before, outline, isIdle),
     ...(Routes.length > 0 && { Routes }),
     ...(Places.length > 0 && { Places }),
-    Dangers: allDangersOf(before, copy.view(), prepared, outline),
+    Dangers: [...allDangersOf(before, prepared, outline), ...repeatedScripts(copy.view(), outline)],
     ...noticeFields([
       ...warnings,
       ...dataNotices(before, outline, isIdle),
@@ -103,19 +105,15 @@ export async function planStack(
   };
 }
 
-function allDangersOf(
-  before: StoreView,
-  after: StoreView,
-  prepared: PreparedStack,
-  outline: Outline,
-): StackProblem[] {
-  return [
+/** Returns the dangers that follow from the specs, without a forecast. */
+export function allDangersOf(view: StoreView, prepared: PreparedStack, outline: Outline): StackDanger[] {
+  const dangers = [
     ...(prepared.dangers ?? []),
-    ...dangersOf(before, prepared.stack, outline),
-    ...repeatedScripts(after, outline),
-    ...rotationDangers(before, prepared, outline.objects),
-    ...routeDangers(before, prepared),
+    ...dangersOf(view, prepared, outline),
+    ...rotationDangers(view, prepared, outline.objects),
+    ...routeDangers(view, prepared),
   ];
+  return withAccepted(dangers, prepared.accepted);
 }
 
 /** The forecast has all projects, and only an administrator's plan may name the volumes of others. */
@@ -295,7 +293,7 @@ function rotationDangers(
   view: StoreView,
   { stack, spec }: PreparedStack,
   objects: readonly ObjectPlan[],
-): StackProblem[] {
+): StackDanger[] {
   return objects.flatMap(({ Kind: kind, Name, Action }) => {
     if (kind === 'network' || Action !== 'update') return [];
     const current = view[`${kind}s`].byName(Name);
@@ -306,6 +304,7 @@ function rotationDangers(
     return {
       Key: `${kind}s.${shortName(stack, Name)}`,
       Message: `the value that was set outside a deployment, as by "shoal ${kind} rotate", is replaced by ${successor}`,
+      Accept: acceptanceOf('rotated-value', shortName(stack, Name)),
     };
   });
 }

@@ -1,12 +1,17 @@
 import { implement } from '#proto/api/routes.ts';
-import type { StackRemovalView } from '#proto/api/stacks.ts';
+import type { StackDanger, StackRemovalView } from '#proto/api/stacks.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import { acceptanceOf } from '#proto/types/dangers.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
+import { versionOf } from '../../orchestrator/secret-versions.ts';
 import { ROW_KINDS } from '../../projects/names.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
+import { acceptedBy, refuseDangers, withAccepted } from '../control/acceptance.ts';
+import { isRotated } from '../control/rotated.ts';
 import { awaitedSteps } from '../plan/spared.ts';
 import { type Removal, removalOf, stoppingServicesOf } from '../removal/objects.ts';
 import { pendingVolumesOf } from '../removal/volumes.ts';
@@ -25,7 +30,8 @@ export function removalRoutes(
     implement(
       'DELETE /shoal/stacks/{name}',
       writes(async ({ control, store }, request) => {
-        foundRemoval(store.view(), request, clock.wallMs());
+        const { Dangers = [] } = foundRemoval(store.view(), request, clock.wallMs());
+        refuseDangers(request.ref, withAccepted(Dangers, acceptedBy(request.query)));
         const removal = await control.deployments.remove(request.ref, boolQuery(request.query, 'volumes'));
         return json(removalView(store.view(), removal, clock.wallMs()));
       }),
@@ -37,11 +43,27 @@ export function removalRoutes(
 function foundRemoval(view: StoreView, request: ApiRequest, nowMs: number): StackRemovalView {
   const { ref: stack } = request;
   const removal = removalOf(view, stack, boolQuery(request.query, 'volumes'));
-  const shown = removalView(view, removal, nowMs);
+  const Dangers = lostSecrets(view, removal);
+  const shown = { ...removalView(view, removal, nowMs), ...(Dangers.length > 0 && { Dangers }) };
   const { Objects, Kept, Pending } = shown;
   const count = Objects.length + Kept.length + Pending.length + removal.deployments.length;
   if (count > 0 || view.stacks.get(stack) !== undefined) return shown;
   throw new ShoalError('NOT_FOUND', `stack ${stack} not found: see "shoal stack ls"`);
+}
+
+/** The data that stays may be of no use without a key that no file has. */
+function lostSecrets(view: StoreView, { stack, secrets, kept }: Removal): StackDanger[] {
+  if (!kept.some(({ kind }) => kind === 'volume')) return [];
+  return secrets
+    .filter(
+      (current) =>
+        versionOf(current.spec) === undefined && isRotated(view, { stack, kind: 'secret', current }),
+    )
+    .map(({ spec }) => ({
+      Key: `secrets.${shortName(stack, spec.name)}`,
+      Message: 'the rotated value is deleted, while the volumes stay. Make sure that you have a copy of it',
+      Accept: acceptanceOf('rotated-value', shortName(stack, spec.name)),
+    }));
 }
 
 function removalView(view: StoreView, removal: Removal, nowMs: number): StackRemovalView {

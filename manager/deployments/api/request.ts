@@ -20,6 +20,7 @@ import { isJsonObject } from '#proto/base/json.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { parseAuthObject } from '#proto/http/registry-auth.ts';
 import { Findings, type Place } from '#proto/text/deployment-problems.ts';
+import { parseAcceptances } from '#proto/types/dangers.ts';
 import { OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import type { LabelMap, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
@@ -92,6 +93,7 @@ const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   Unbuilt: ['Unbuilt', textListField],
   RequestID: ['RequestID', textField],
   Baseline: ['Baseline', baseline],
+  Accept: ['Accept', textListField],
   KeepOthers: ['KeepOthers', booleanField],
   Replace: ['Replace', booleanField],
   IgnoreRequests: ['IgnoreRequests', booleanField],
@@ -149,6 +151,7 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
     baseline: body.Baseline,
     lifetimeMs: lifetimeOf(body),
     preview: previewOf(body),
+    accepted: parseAcceptances(body.Accept ?? []),
     sharedSecrets: body.SharedSecrets ?? [],
     ownSecrets: body.OwnSecrets ?? [],
     settings: settingsOf(body),

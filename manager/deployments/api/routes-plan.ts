@@ -1,20 +1,23 @@
 import type { RoutePlan } from '#proto/api/ingress.ts';
-import type { StackProblem } from '#proto/api/stacks.ts';
+import type { StackDanger } from '#proto/api/stacks.ts';
 import { problemAt } from '#proto/text/deployment-problems.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { isWithin } from '#proto/types/volumes/host-folders.ts';
 import { addressOf } from '../../ingress/address.ts';
 import { leavingServices } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
+import { dangerAt } from '../control/acceptance.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 
 /* What a deployment does with the routes of its stack. */
 
 interface Entry {
   readonly service: string;
+  readonly host: string;
   readonly address: string;
   readonly route: HttpRoute;
 }
@@ -22,7 +25,7 @@ interface Entry {
 /** By host and path. */
 type Entries = ReadonlyMap<string, Entry>;
 
-const PROTECTIONS = ['allow', 'basicAuthSecret', 'forwardAuth', 'inMaintenance'] as const;
+const PROTECTIONS = ['allow', 'basicAuthSecret', 'forwardAuth'] as const;
 
 /** Returns each host and path that the deployment's services have before or after it, in order of address. */
 export function routePlans(view: StoreView, prepared: PreparedStack): RoutePlan[] {
@@ -43,17 +46,59 @@ function planOf(old: Entry | undefined, { address, service, route }: Entry): Rou
 }
 
 /** Returns the addresses that a deployment gives up, or opens to more clients. */
-export function routeDangers(view: StoreView, prepared: PreparedStack): StackProblem[] {
+export function routeDangers(view: StoreView, prepared: PreparedStack): StackDanger[] {
   const { before, after } = entriesAround(view, prepared);
-  return [...before].flatMap(([key, { service, address, route }]) => {
-    const next = after.get(key)?.route;
-    const lost = PROTECTIONS.filter((each) => route[each] && !next?.[each]);
-    const labels = lost.map((each) => routeLabel(route.name, ROUTE_SETTINGS[each].label)).join(', ');
-    if (next !== undefined && lost.length === 0) return [];
-    const fate =
-      next === undefined ? 'is no longer routed to the service' : `loses the protection of ${labels}`;
-    return problemAt(prepared.stack, { service, key: 'labels' }, `${address} ${fate}`);
+  const lost = [...before]
+    .filter(([key]) => !after.has(key))
+    .map(([, { service, address }]) =>
+      problemAt(prepared.stack, { service, key: 'labels' }, `${address} is no longer routed to the service`),
+    );
+  return [...lost, ...openedAddresses(view, prepared, { before, after })];
+}
+
+/** An address also loses its protection if another route gets its requests: that of a new longer path, or of the rest of its host. */
+function openedAddresses(
+  view: StoreView,
+  prepared: PreparedStack,
+  { before, after }: Record<'before' | 'after', Entries>,
+): StackDanger[] {
+  const own = new Map([...before, ...after]);
+  const replaced = new Set([...own.values()].map(({ service }) => service));
+  const others = [...view.services.all()].filter(
+    ({ spec, pendingDelete }) => !pendingDelete && !replaced.has(spec.name),
+  );
+  const staying =
+    own.size === 0
+      ? []
+      : [
+          ...entriesOf(
+            view,
+            others.map(({ spec }) => spec),
+          ).values(),
+        ];
+  const [old, next] = [before, after].map((entries) =>
+    Map.groupBy([...staying, ...entries.values()], ({ host }) => host),
+  );
+  return [...own.values()].flatMap((entry) => {
+    const [was, is] = [old, next].map((byHost) =>
+      servingRoute(byHost?.get(entry.host) ?? [], entry.route.path),
+    );
+    if (was === undefined || is === undefined || is.redirectTo !== undefined) return [];
+    const labels = PROTECTIONS.filter((each) => was[each] && !is[each]).map((each) =>
+      routeLabel(was.name, ROUTE_SETTINGS[each].label),
+    );
+    const message = `${entry.address} loses the protection of ${labels.join(', ')}`;
+    const place = { kind: 'open-route', key: 'labels' } as const;
+    return labels.length === 0 ? [] : dangerAt(prepared.stack, { name: entry.service }, place, message);
   });
+}
+
+/** Returns the route of a host that gets the requests for a path: the one with the longest path above it. */
+function servingRoute(entries: readonly Entry[], path: string): HttpRoute | undefined {
+  return entries
+    .map(({ route }) => route)
+    .filter((route) => route.path === '/' || isWithin(path, route.path))
+    .sort((a, b) => b.path.length - a.path.length)[0];
 }
 
 function entriesAround(view: StoreView, prepared: PreparedStack): Record<'before' | 'after', Entries> {
@@ -68,6 +113,11 @@ function entriesOf(view: StoreView, specs: readonly ServiceSpec[]): Entries {
   for (const spec of specs)
     for (const route of routesOf(spec))
       for (const host of route.hosts)
-        entries.set(host + route.path, { service: spec.name, address: addressOf(view, route, host), route });
+        entries.set(host + route.path, {
+          service: spec.name,
+          host,
+          address: addressOf(view, route, host),
+          route,
+        });
   return entries;
 }

@@ -17,6 +17,7 @@ import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
+import { refuseDangers } from '../control/acceptance.ts';
 import { refuseProblems } from '../control/deployments.ts';
 import { withAllowedLoopbackPorts } from '../control/loopback-ports.ts';
 import { baselineOf, overtakenProblems } from '../control/overtaken.ts';
@@ -200,6 +201,7 @@ async function submit(
   // The first request with this id may have been stored meanwhile.
   if (deployments.repeated(wanted) === undefined) {
     refuseProblems(wanted.stack, plan.Problems);
+    refuseDangers(wanted.stack, plan.Dangers);
     if (plan.Unchanged && plan.Expires !== undefined) await deployments.renew(pinned);
     if (plan.Unchanged) return json(messages);
   }

@@ -1,11 +1,17 @@
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { dataMountsOf } from '#proto/types/dangers.ts';
 import { parseImageName, pinnedName } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
-import { type ImageResolver, type PinModules, pinExistingImage } from '../../control/image-pin.ts';
+import {
+  currentPinWithPlatforms,
+  type ImageResolver,
+  type PinModules,
+  pinExistingImage,
+} from '../../control/image-pin.ts';
 import { withCheckedContent } from '../../control/images/content.ts';
 import { checkImages } from '../../control/images/use.ts';
 import { keptAuth, withAuth } from '../../control/registry-auth.ts';
@@ -30,7 +36,9 @@ export async function withPinnedImages(
   const ofStack = servicesOfStack(view, request.stack).map(({ spec }) => spec.task);
   const findings = new Findings(request.stack);
   const shared = { ...modules, images: sharingLookups(modules.images) };
-  const pinned = async (requested: ServiceSpec): Promise<{ spec: ServiceSpec; error?: unknown }> => {
+  const pinned = async (
+    requested: ServiceSpec,
+  ): Promise<{ spec: ServiceSpec; hasMoved?: boolean; error?: unknown }> => {
     const named = view.services.byName(requested.name);
     const before = named && ownerOf(named.spec) === request.stack ? named : undefined;
     const planned = request.unbuilt.length > 0 ? withLastMounts(requested, before) : requested;
@@ -49,7 +57,11 @@ export async function withPinnedImages(
       const { task, warnings } = await withCheckedContent(change, { ...modules, ...pin, signal });
       if (!kept && task.pinned && warnings.length === 0) checks.record(task.pinned, nowMs);
       for (const text of warnings) findings.warn({}, text);
-      return { spec: { ...spec, task } };
+      const next = { ...spec, task };
+      return {
+        spec: next,
+        hasMoved: !policy && (await hasMovedInRegistry(before?.spec, next, modules, signal)),
+      };
     } catch (error) {
       signal.throwIfAborted();
       return { spec, error };
@@ -62,10 +74,35 @@ export async function withPinnedImages(
   return {
     ...request,
     ...(policies.size > 0 && { foundByPolicy: found.map(({ spec }) => spec.name) }),
+    movedTags: results.filter(({ hasMoved }) => hasMoved).map(({ spec }) => spec.name),
     services: results.map(({ spec }) => spec),
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],
   };
+}
+
+/** Returns the image that a service with data runs, if its tag now names another. Images that a deployment builds have digests. */
+export function imageBeforeMove(before: ServiceSpec | undefined, after: ServiceSpec): string | undefined {
+  const { container, pinned } = after.task;
+  const name = parseImageName(container.image);
+  if (!before || !name || name.digest !== undefined || !pinned || dataMountsOf(after).length === 0)
+    return undefined;
+  const running = currentPinWithPlatforms(before.task, name)?.image;
+  return running && parseImageName(running)?.digest !== parseImageName(pinned.image)?.digest
+    ? running
+    : undefined;
+}
+
+/** A tag that someone has set on a manager was moved on purpose. */
+async function hasMovedInRegistry(
+  before: ServiceSpec | undefined,
+  after: ServiceSpec,
+  { images }: PinModules,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (imageBeforeMove(before, after) === undefined) return false;
+  const own = await images.builtTags?.(after.task.container.image, signal, 'manager');
+  return !own?.length;
 }
 
 /** Returns the spec with the digest that the service runs under the same tag, so that a plan shows only changes that are certain. */

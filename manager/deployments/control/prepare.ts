@@ -1,4 +1,4 @@
-import type { StackProblem } from '#proto/api/stacks.ts';
+import type { StackDanger, StackProblem } from '#proto/api/stacks.ts';
 import { asWarning, Findings, type StackWarning } from '#proto/text/deployment-problems.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
@@ -48,7 +48,9 @@ export interface PreparedStack {
   readonly problems?: readonly StackProblem[];
   readonly warnings?: readonly StackWarning[];
   /** Losses of data that the specs alone do not show. */
-  readonly dangers?: readonly StackProblem[];
+  readonly dangers?: readonly StackDanger[];
+  readonly accepted?: readonly string[] | undefined;
+  readonly movedTags?: readonly string[] | undefined;
 }
 
 /** Checks a request against the cluster, and turns it into a deployment. Changes only `view`. */
@@ -105,6 +107,8 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],
     dangers,
+    accepted: request.accepted,
+    movedTags: request.movedTags,
   };
 }
 

@@ -31,6 +31,10 @@ export interface StackRequest {
   readonly pullPolicies?: readonly PullPolicyJson[];
   /** The names of the services with a pull policy whose images were found; absent until the images are pinned. */
   readonly foundByPolicy?: readonly string[];
+  /** The names of the services with data and no pull policy whose tags have moved in their registries; absent until the images are pinned. */
+  readonly movedTags?: readonly string[];
+  /** The dangers that do not stop the deployment. */
+  readonly accepted?: readonly string[];
   readonly unsetVariables?: readonly UnsetVariable[];
   /** The project's folder on the client, which may run on a node. */
   readonly directory?: string | undefined;

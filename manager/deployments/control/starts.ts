@@ -1,10 +1,10 @@
-import type { NoticeLevel, StackProblem } from '#proto/api/stacks.ts';
-import { problemAt } from '#proto/text/deployment-problems.ts';
+import type { NoticeLevel, StackDanger } from '#proto/api/stacks.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
+import { dangerAt } from './acceptance.ts';
 import { postponedOriginNotes, withoutNewOrigins, withRunningOrigins } from './file-origins.ts';
 import { imageOf } from './image-volumes.ts';
 import {
@@ -37,22 +37,22 @@ export function prepareStarts(
   { view, findings, stack }: StackDraft,
   request: StackRequest,
   specs: readonly ServiceSpec[],
-): { readonly services: ServiceSpec[]; readonly dangers: StackProblem[] } {
-  const dangers: StackProblem[] = [];
+): { readonly services: ServiceSpec[]; readonly dangers: StackDanger[] } {
+  const dangers: StackDanger[] = [];
   const services = specs.map((requested) => {
     const running = view.services.byName(requested.name)?.spec;
     const wanted = withRunningOrigins(requested, running);
     const paths = lastingPathsOf(request, wanted, running);
     const kept = running && asRunning(request, withoutNewOrigins(wanted, running), running, paths);
     const outcome = { request, running, paths, spec: kept ?? withLastingVolumes(request, wanted, paths) };
-    const at = (key: string) => (message: string) => problemAt(stack, { service: wanted.name, key }, message);
     const tell = (level: NoticeLevel, key: string, messages: readonly string[]): void => {
       for (const text of messages) findings.warn({ service: wanted.name, key }, text, level);
     };
     if (kept) tell('warning', 'volumes', notesOfKept(outcome));
     else for (const [level, messages] of notesOfChanged(outcome)) tell(level, 'volumes', messages);
     tell('note', 'volumes', postponedOriginNotes(requested, outcome.spec));
-    if (!kept) dangers.push(...losses(outcome).map(at('volumes')));
+    for (const loss of kept ? [] : losses(outcome))
+      dangers.push(dangerAt(stack, wanted, { kind: 'data-left', key: 'volumes' }, loss));
     return outcome.spec;
   });
   return { services, dangers };

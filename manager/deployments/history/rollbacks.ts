@@ -49,6 +49,14 @@ export interface StartedRollback extends Pick<PreparedRollback, 'restores' | 'wa
 /** The client's registry logins, by the name of the service. */
 type Logins = ReadonlyMap<string, RegistryAuth>;
 
+interface RollbackOpts {
+  readonly number?: number | undefined;
+  readonly requestId?: string | undefined;
+  readonly logins?: Logins;
+  /** Refuses the rollback by throwing. */
+  readonly check?: (prepared: PreparedStack) => void;
+}
+
 /** Restores an earlier deployment of a stack. */
 export class StackRollbacks {
   readonly #modules: StackRollbacksModules;
@@ -84,17 +92,11 @@ export class StackRollbacks {
    * Stores a rollback as a deployment that replaces the unfinished ones, and writes all specs in the same transaction. A request
    * that is repeated with the same id stores nothing. Throws as `prepare` does; on an error nothing is changed.
    */
-  async start(stack: string, number?: number, requestId?: string, logins?: Logins): Promise<StartedRollback> {
-    const { mutex } = this.#modules;
-    return await mutex.run(() => retryOutOfSequence(() => this.#deploy(stack, number, requestId, logins)));
+  async start(stack: string, opts: RollbackOpts = {}): Promise<StartedRollback> {
+    return await this.#modules.mutex.run(() => retryOutOfSequence(() => this.#deploy(stack, opts)));
   }
 
-  async #deploy(
-    stack: string,
-    number?: number,
-    requestId?: string,
-    logins?: Logins,
-  ): Promise<StartedRollback> {
+  async #deploy(stack: string, { number, requestId, logins, check }: RollbackOpts): Promise<StartedRollback> {
     const { store, clock, random } = this.#modules;
     const view = store.view();
     const id =
@@ -109,6 +111,7 @@ export class StackRollbacks {
     const prepared = this.prepare(stack, number, logins);
     const { restores, warnings } = prepared;
     if (runsAlready(view, prepared)) return { restores, warnings, services: [] };
+    check?.(prepared);
     const put = newDeployment(view, prepared, id, clock.wallMs());
     const draft = store.draft();
     draft.apply(...prepared.changes, put);

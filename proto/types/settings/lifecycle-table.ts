@@ -1,5 +1,5 @@
 import type { Setting } from './setting.ts';
-import { BOOLEAN, duration, oneOf, orNever } from './value-types.ts';
+import { BOOLEAN, duration, oneOf, orNever, someOf } from './value-types.ts';
 
 /* The settings by which tasks start, fail and end as the containers of Compose do. */
 
@@ -26,6 +26,11 @@ export const LIFECYCLE_SETTINGS = {
     fallback: 'false',
     help: 'A task that exits with 0 is done, whatever its restart policy. `shoal deploy` sets this for a service without `restart` that is not a server.',
     modes: ['replicated', 'global'],
+  },
+  accepts: {
+    label: 'shoal.accept',
+    type: someOf('second-writer', 'database-port'),
+    help: 'These [dangers](../concepts/dangers.md) of the service stop no command.',
   },
   oneOffOverlaps: {
     label: 'shoal.one-off-overlaps',

@@ -15,6 +15,16 @@ export function oneOf<const T extends string>(...choices: T[]): ValueType<T> & {
   return { choices, expected: choices.join(' or '), parse: (text) => choices.find((each) => each === text) };
 }
 
+export function someOf<const T extends string>(...choices: T[]): ValueType<readonly T[]> {
+  return {
+    expected: `${choices.join(' or ')}, or several separated by commas`,
+    parse(text) {
+      const chosen = text.split(',').map((item) => oneOf(...choices).parse(item.trim()));
+      return chosen.every((item) => item !== undefined) ? chosen : undefined;
+    },
+  };
+}
+
 /** Accepts any text; the module that uses the setting validates it. */
 export function plainText(expected: string): ValueType<string> {
   return { expected, parse: (text) => text };

@@ -42,7 +42,7 @@ test.serial(
       const db = (retries: number) =>
         `db: {${DB}, healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: ${retries}}}`;
       t.regex(await deploy(db(1)), /unhealthy in its first start.*Still running.*shop_db.*exit 1$/s);
-      t.regex(await deploy(db(1), '2', '--dry-run'), /DANGER.*first start/);
+      t.regex(await deploy(db(1), '2', '--dry-run'), /Warning: .*first start/);
       t.regex(await deploy(db(99), '1', '--detach'), /keeps the timing of its health check.*exit 0$/s);
       await inDb('touch /go');
       t.regex(await shoal(['stack', 'wait', 'shop']), /exit 0$/);
@@ -68,7 +68,7 @@ test.serial('lifecycle: an import is also protected from the service in whose ne
     t.regex(await shoal(['stack', 'abort', 'shop']), /Still running.*shop_db/s);
     for (const verb of ['restart', 'stop'])
       t.regex(await shoal([verb, 'vpn', '--yes']), /shop_db runs in its namespaces.*--force.*exit 1$/s);
-    t.regex(await deploy(services(2), '1', '--dry-run'), /DANGER.*shop_db.*first start/);
+    t.regex(await deploy(services(2), '1', '--dry-run'), /Warning: .*shop_db.*first start/);
     t.regex(await deploy(services(1, 9), '1', '--dry-run'), /vpn.*keeps the timing of its health check/);
     await inDb('touch /go');
     t.regex(await deploy(services(1)), /exit 0$/);

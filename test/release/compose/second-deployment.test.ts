@@ -31,9 +31,9 @@ test.serial(
       const [folder, repository] = [join(cluster.folder, 'second'), join(cluster.folder, 'second-backups')];
       for (const path of [folder, repository]) mkdirSync(path);
       const shoal = (...args: string[]): Promise<string> => cluster.shoal('m1', args);
-      const deploy = (word: string): Promise<string> => {
+      const deploy = (word: string, ...more: string[]): Promise<string> => {
         writeFileSync(join(folder, 'compose.yaml'), composeFile(repository, word));
-        return shoal('deploy', '-f', join(folder, 'compose.yaml'), '--observe', '0s');
+        return shoal('deploy', '-f', join(folder, 'compose.yaml'), '--observe', '0s', ...more);
       };
       const read = async (path: string): Promise<string> =>
         (await shoal('service', 'exec', 'second_db', '--', 'cat', path)).trim();
@@ -52,7 +52,8 @@ test.serial(
       );
 
       writeFileSync(join(folder, 'key'), 'changed');
-      t.regex(await deploy('two'), /its only task stops first.*DANGER: secrets\.key/s);
+      await t.throwsAsync(deploy('two'), { message: /--accept rotated-value:key/ });
+      t.regex(await deploy('two', '--accept=rotated-value:key'), /its only task stops first/);
       t.is(await read('/run/secrets/key'), 'changed');
     });
   },

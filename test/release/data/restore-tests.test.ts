@@ -55,7 +55,13 @@ class Shop extends Stack {
         ...{ ...db, image, restart: 'always', ports: ['5432:5432'] },
         environment: { ...db.environment, PGDATA: `${DATA}/pg` },
         entrypoint: ['sh', '-c', 'mkdir -p $$PGDATA && exec entrypoint postgres'],
-        deploy: { labels: { ...db.deploy.labels, 'shoal.restore-test.schedule': schedule } },
+        deploy: {
+          labels: {
+            ...db.deploy.labels,
+            'shoal.accept': 'database-port',
+            'shoal.restore-test.schedule': schedule,
+          },
+        },
       },
       migrate: {
         ...client,

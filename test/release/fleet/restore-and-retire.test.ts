@@ -33,7 +33,7 @@ const PROJECT = `services:
     ports: ["5432:5432"]
     volumes: [data:/var/lib/postgresql/data]
     healthcheck: { test: pg_isready -h 127.0.0.1, interval: 5s, start_period: 5m }
-    deploy: { placement: { constraints: [node.labels.disk == ssd] } }
+    deploy: { labels: { shoal.accept: database-port }, placement: { constraints: [node.labels.disk == ssd] } }
 volumes:
   data:
 secrets:

@@ -191,7 +191,10 @@ const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
   ) =>
     mounts.some(({ kind: mountKind, source, target }) => {
       if (mountKind !== 'project' || isWritten(source, steps.at(-1))) return false;
-      const danger = new RegExp(`^DANGER: service ${name}: .* is no longer used at ${target};`, 'm');
+      const danger = new RegExp(
+        `^(DANGER \\S+|Warning): service ${name}: .* is no longer used at ${target};`,
+        'm',
+      );
       const isNamed = ({ text }: Report): boolean => danger.test(text);
       if (kind === 'count') return found === String(replicas) && reports.some(isNamed);
       return kind === 'file' && isWithin(subject, target) && [...earlier, ...reports].some(isNamed);

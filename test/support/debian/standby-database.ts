@@ -21,6 +21,7 @@ const PROJECT = `services:
     environment: { POSTGRES_PASSWORD_FILE: /run/secrets/password }
     secrets: [password]
     ports: ["5432:5432"]
+    deploy: { labels: { shoal.accept: database-port } }
     volumes: [data:/var/lib/postgresql/data]
     healthcheck: { test: pg_isready -h 127.0.0.1, interval: 5s, start_period: 5m }
 volumes:

@@ -1,7 +1,9 @@
 import type { PullPolicyJson, StackJson, StackPlanView } from '#proto/api/stacks.ts';
 import type { StackWarning } from '#proto/text/deployment-problems.ts';
+import { acceptanceOf } from '#proto/types/dangers.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import type { StackBuild } from '../../compose/builds.ts';
-import type { Translation } from '../../compose/load.ts';
+import type { LoadedStack, Translation } from '../../compose/load.ts';
 import { servicesNamedBy } from './build-order.ts';
 import { buildFor } from './run-builds.ts';
 
@@ -28,6 +30,16 @@ export function policiesFor({ stack, builds }: Images, { pull = 'policy' }: Pull
       }),
     )
     .filter(({ Policy, OrBuild }) => Policy !== 'always' || OrBuild);
+}
+
+/** A user who asks to pull a tag accepts that it has moved. The managers get no policy for that, because it is their default. */
+export function acceptedPulls(
+  { name, stack }: Pick<LoadedStack, 'name' | 'stack'>,
+  { pull }: PullOpts,
+): string[] {
+  return stack.Services.filter(({ Name }) => pull === 'always' || writtenPolicy(stack, Name)).map(
+    ({ Name }) => acceptanceOf('moved-tag', shortName(name, Name)),
+  );
 }
 
 function writtenPolicy({ PullPolicies }: StackJson, name: string): PullPolicyJson | undefined {

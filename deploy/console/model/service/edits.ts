@@ -1,4 +1,5 @@
 import type { ContainerSpecJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
+import { acceptanceOf, withSecondWriterAccepted } from '#proto/types/dangers.ts';
 
 /** A change of a spec, which can be applied to a newer one than the user has seen. */
 export interface Edit {
@@ -17,10 +18,20 @@ export interface ContainerForm {
   readonly env: string;
 }
 
-export function scaling(name: string, Replicas: number): Edit {
+export function scaling(name: string, Replicas: number, acceptsWriters = false): Edit {
   return {
-    apply: (spec) => ({ ...spec, Mode: { Replicated: { Replicas } } }),
-    command: ['shoal', 'service', 'scale', `${name}=${Replicas}`],
+    apply: (spec) => ({
+      ...spec,
+      ...(acceptsWriters && { Labels: withSecondWriterAccepted(spec.Labels) }),
+      Mode: { Replicated: { Replicas } },
+    }),
+    command: [
+      'shoal',
+      'service',
+      'scale',
+      `${name}=${Replicas}`,
+      ...(acceptsWriters ? ['--accept', acceptanceOf('second-writer', name)] : []),
+    ],
   };
 }
 

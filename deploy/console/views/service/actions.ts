@@ -26,7 +26,7 @@ import { canRollBack, isJob, updateState } from '../../model/service/summary.ts'
 import { type Action, ActionButton } from '../../parts/action.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Differences } from '../../parts/differences.ts';
-import { Field } from '../../parts/field.ts';
+import { Checkbox, Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { PlanLines, planOf } from '../../parts/plan.ts';
 import { loaded, Notice } from '../../parts/states.ts';
@@ -42,6 +42,7 @@ interface Update {
 
 interface Replicas {
   readonly replicas: string;
+  readonly acceptsWriters?: boolean;
 }
 
 /** The buttons in the header of a service. */
@@ -113,22 +114,34 @@ function editing<Values extends object>(
 }
 
 function scale(service: ServiceJson): Action<Replicas> {
-  const { Name, Mode } = service.Spec;
+  const { Name, Mode, TaskTemplate } = service.Spec;
   const now = Mode.Replicated?.Replicas ?? 0;
+  // The plan tells whether the box must be ticked.
+  const mayAddWriter = (replicas: number): boolean =>
+    now <= 1 && replicas > 1 && TaskTemplate.ContainerSpec.Mounts?.some(({ ReadOnly }) => !ReadOnly) === true;
   return {
     ...{ title: `Scale ${Name}`, confirm: 'Scale', initial: { replicas: `${now}` } },
-    fields: ({ replicas }, set) =>
+    fields: ({ replicas, acceptsWriters = false }, set) => [
       h(Field, {
         label: 'Tasks',
         type: 'number',
         value: replicas,
         onChange: (value) => set({ replicas: value }),
       }),
+      mayAddWriter(Number(replicas)) &&
+        h(Checkbox, {
+          label: 'Accept the danger second-writer: several tasks may write to the same files',
+          value: acceptsWriters,
+          onChange: (value) => set({ acceptsWriters: value }),
+        }),
+    ],
     lacks: ({ replicas }) =>
       /^\d{1,9}$/.test(replicas) && Number(replicas) !== now
         ? undefined
         : `Enter a number of tasks other than ${now}.`,
-    ...editing<Replicas>(service, ({ replicas }) => scaling(Name, Number(replicas))),
+    ...editing<Replicas>(service, ({ replicas, acceptsWriters }) =>
+      scaling(Name, Number(replicas), acceptsWriters && mayAddWriter(Number(replicas))),
+    ),
   };
 }
 

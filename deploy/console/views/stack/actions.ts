@@ -1,6 +1,7 @@
 import { h } from 'preact';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { unacceptedOf } from '#proto/text/plans/dangers.ts';
 import { changeLines, removalLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { request } from '../../client/api.ts';
 import { bytesText, counted } from '../../model/format.ts';
@@ -10,6 +11,7 @@ import { abortLines, versionText } from '../../model/stack/deployments.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
 import type { ButtonProps } from '../../parts/button.ts';
 import { Facts } from '../../parts/card.ts';
+import { Checkbox } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { PlanLines } from '../../parts/plan.ts';
 
@@ -23,8 +25,15 @@ export function rollBackButton(
   project: string | undefined,
   { number, ...look }: RollBackOpts = {},
 ): Content {
-  const action = (): Action => rollBack(stack, number);
-  return h(ActionButton, { label: 'Roll back', icon: 'undo', right: 'deploy', project, action, ...look });
+  const action = (): Action<Accepted> => rollBack(stack, number);
+  return h(ActionButton<Accepted>, {
+    label: 'Roll back',
+    icon: 'undo',
+    right: 'deploy',
+    project,
+    action,
+    ...look,
+  });
 }
 
 export function removePreviewButton(name: string, project: string | undefined): Content {
@@ -50,21 +59,47 @@ export function abortButton(stack: string, project: string | undefined, numbers:
   return h(ActionButton, { label: 'Abort deployment', icon: 'close', right: 'deploy', project, action });
 }
 
-function rollBack(stack: string, number: number | undefined): Action {
+interface Accepted {
+  readonly accepted: readonly string[];
+}
+
+function dangerBoxes(
+  dangers: readonly string[],
+  { accepted }: Accepted,
+  set: (values: Accepted) => void,
+): Content {
+  return dangers.map((danger) =>
+    h(Checkbox, {
+      label: `Accept the danger ${danger}`,
+      value: accepted.includes(danger),
+      onChange: (isOn) =>
+        set({ accepted: isOn ? [...accepted, danger] : accepted.filter((each) => each !== danger) }),
+    }),
+  );
+}
+
+function rollBack(stack: string, number: number | undefined): Action<Accepted> {
   const line = 'POST /shoal/stacks/{name}/rollback';
   // What the plan has shown is restored, and only once, also if the request is repeated after a lost reply.
   const query = { deployment: number, 'request-id': crypto.randomUUID() };
+  let dangers: readonly string[] = [];
   return {
     title: `Roll back ${stack}`,
     confirm: 'Roll back',
-    initial: {},
-    command: () => rollBackCommand(stack, number),
+    initial: { accepted: [] },
+    fields: (values, set) => dangerBoxes(dangers, values, set),
+    hasOpenDanger: ({ accepted }) => dangers.some((danger) => !accepted.includes(danger)),
+    command: ({ accepted }) => [
+      ...rollBackCommand(stack, number),
+      ...accepted.flatMap((danger) => ['--accept', danger]),
+    ],
     plan: async (_, signal) => {
       const dryRun = { deployment: number, 'dry-run': true };
       const plan = (await request(line, { name: stack, query: dryRun, signal })) as RollbackPlanView;
       if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('; '));
       if (plan.Unchanged) throw new Error(`${stack} already runs as after deployment ${plan.Restores}`);
       query.deployment = plan.Restores;
+      dangers = unacceptedOf(plan.Dangers);
       const warnings = [...plan.Dangers.map(formatProblem), ...(plan.Warnings ?? [])];
       const history = await request('GET /shoal/stacks/{name}/deployments', { name: stack, signal });
       const version = (wanted: number | undefined): string | undefined => {
@@ -78,7 +113,10 @@ function rollBack(stack: string, number: number | undefined): Action {
       const notices = [...noticesOf(plan), 'The data in volumes stays as it is.'];
       return html`${h(PlanLines, { notices, lines: changeLines(plan), warnings })}${h(Facts, { facts })}`;
     },
-    run: async () => rollBackText((await request(line, { name: stack, query })) as StackRollbackView),
+    run: async ({ accepted }) => {
+      const args = { name: stack, query: { ...query, accept: accepted.join() || undefined } };
+      return rollBackText((await request(line, args)) as StackRollbackView);
+    },
   };
 }
 

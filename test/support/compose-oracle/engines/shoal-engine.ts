@@ -4,6 +4,7 @@ import type { LocalNode } from '#deploy/local/daemon.ts';
 import { hostAddress, namespaceOf } from '#deploy/local/lan.ts';
 import type { DeploymentStatusView, StackPlanView } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { unacceptedOf } from '#proto/text/plans/dangers.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import { type DockerAnswer, DockerCli } from '../../docker-cli.ts';
 import { OpenCluster } from '../../e2e/e2e-cluster.ts';
@@ -41,10 +42,13 @@ export async function startShoalEngine(
     hostFolder,
     async up({ name, folder, env }, isBroken) {
       const args = ['deploy', '--yes', '--json', '--observe', isBroken ? OBSERVE_BROKEN : OBSERVE];
-      return reportOf(
-        name,
-        await docker.runShoal(socket, args, { cwd: folder, env: { ...env, ...clients } }),
-      );
+      const deploy = (...more: string[]) =>
+        docker.runShoal(socket, [...args, ...more], { cwd: folder, env: { ...env, ...clients } });
+      const first = await deploy();
+      // Compose does all that the files say, so the dangers are accepted. The report keeps their texts.
+      const { Dangers = [] } = JSON.parse(first.out || '{}') as Partial<StackPlanView>;
+      const open = unacceptedOf(Dangers);
+      return reportOf(name, open.length === 0 ? first : await deploy(`--accept=${open.join()}`));
     },
     down: async ({ name }) => void (await docker.run(socket, ['stack', 'rm', name])),
   };

@@ -1,8 +1,7 @@
 import test from 'ava';
 import { withContext } from '#deploy/cli/next-commands.ts';
 import { departureOf } from '#deploy/cli/progress/departure.ts';
-import { secondWriterQuestion } from '#deploy/cli/service/second-writer.ts';
-import type { MountJson, TaskJson } from '#proto/api/docker.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
 
 test('--context: suggested commands get it, and data does not', (t) => {
   for (const text of [
@@ -16,24 +15,6 @@ test('--context: suggested commands get it, and data does not', (t) => {
     '{\n  "Next": "shoal status"\n}',
   ])
     t.is(withContext(text.replace('@', ''), 'staging'), text.replace('@', ' --context staging'));
-});
-
-test('scale: asks only before files get their second writer', (t) => {
-  const asks = (Replicas: number, to: number, mount: Partial<MountJson> = {}): boolean => {
-    const ContainerSpec = {
-      Image: 'db',
-      Mounts: [{ Type: 'volume', Source: 'data', Target: '/data', ...mount }],
-    };
-    return (
-      secondWriterQuestion(
-        { Name: 'db', Mode: { Replicated: { Replicas } }, TaskTemplate: { ContainerSpec } },
-        to,
-      ) !== undefined
-    );
-  };
-  t.deepEqual([asks(1, 2), asks(0, 2), asks(0, 1), asks(2, 3)], [true, true, false, false]);
-  for (const mount of [{ ReadOnly: true }, { Source: 'data-{{.Task.Slot}}' }, { Source: '' }])
-    t.false(asks(1, 2, mount));
 });
 
 test('drain: waits for a task that still runs, unless its successor has no node', (t) => {

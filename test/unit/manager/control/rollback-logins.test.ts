@@ -27,7 +27,7 @@ test("rollback: the restored image gets the service's newest login", async (t) =
 
 test("rollback: the client's login comes first", async (t) => {
   const stack = deployedTwice('web:2');
-  await stack.rollbacks.start('shop', undefined, undefined, new Map([['shop_web', { password: 'third' }]]));
+  await stack.rollbacks.start('shop', { logins: new Map([['shop_web', { password: 'third' }]]) });
   t.deepEqual([stack.images, loginOf(stack)], ['web:1', 'third']);
 });
 

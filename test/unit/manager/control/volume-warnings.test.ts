@@ -66,21 +66,3 @@ test('volume labels: invalid values are refused, in a mount and as defaults of t
     }
   t.is((await update({ 'shoal.backup.schedule': '@daily' })).status, 200);
 });
-
-test('volume warnings: an update tells of the second writer, and is applied', async (t) => {
-  await using lab = await ApiLab.open({}, false);
-  const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
-  const spec = (count: number) =>
-    web({ ...replicas(count), TaskTemplate: { ContainerSpec: { Image: 'nginx:1', Mounts } } });
-  await lab.call('POST', '/services/create', spec(1));
-  for (const count of [1, 2, 3]) {
-    const { Version } = (await lab.call('GET', '/services/web')).body as { Version: { Index: number } };
-    const { status, body } = await lab.call(
-      'POST',
-      `/services/web/update?version=${Version.Index}`,
-      spec(count),
-    );
-    t.is(status, 200);
-    t.is(JSON.stringify(body).includes('corrupts a database'), count === 2);
-  }
-});

@@ -130,7 +130,7 @@ test('a plan shows what happens to each address, and warns of lost addresses and
     plan.Dangers.map(({ Message }) => Message),
     [
       'https://3.test is no longer routed to the service',
-      'https://4.test loses the protection of shoal.http.allow, shoal.http.maintenance',
+      'https://4.test loses the protection of shoal.http.allow',
     ],
   );
   t.is(addressLines(plan).length, 4);

@@ -81,10 +81,13 @@ test('a moved tag is a danger for a service that writes data, unless its image i
   lab.api.images.known.set('nginx:1', MOVED).set(`nginx:1@${MOVED}`, MOVED);
   const { Dangers } = await lab.plan(stack());
   t.deepEqual(
-    Dangers.map(({ Service, Key }) => [Service, Key]),
-    [['db', 'image']],
+    Dangers.map(({ Service, Key, Accept }) => [Service, Key, Accept]),
+    [['db', 'image', 'moved-tag:db']],
   );
   t.true(Dangers[0]?.Message.endsWith(`"image: ${imageOf(lab)}"`));
   t.false('shop_db' in (await lab.plan(stack(imageOf(lab)))).Fields);
   t.deepEqual((await lab.plan(stack(`nginx:1@${MOVED}`))).Dangers, []);
+  t.is((await lab.submit(stack())).status, 400);
+  Object.assign(lab.api.images, { builtTags: async () => [{}] });
+  t.is((await lab.submit(stack())).status, 201, 'whoever builds a tag on a manager moves it on purpose');
 });

@@ -4,6 +4,7 @@ import type { DeploymentRequest, NamedJson, StackPlanView, SubmittedView } from 
 import { assert } from '#proto/base/assert.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { unacceptedOf } from '#proto/text/plans/dangers.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { type Answer, ApiLab } from '../../api/lab.ts';
 
@@ -58,9 +59,11 @@ export class StackLab implements AsyncDisposable {
     return this.api.call('POST', `/shoal/stacks/${stack}/deployments`, { Observe: 0, ...request });
   }
 
-  /** Submits a deployment and carries it out. Returns its number; undefined if the stack is unchanged. */
+  /** Submits a deployment with all its dangers accepted, and carries it out. Returns its number; undefined if the stack is unchanged. */
   async deploy(request: DeploymentRequest, stack = 'shop'): Promise<number | undefined> {
-    const { status, body } = await this.submit(request, stack);
+    const first = await this.submit(request, stack);
+    const Accept = first.status < 300 ? [] : unacceptedOf((await this.plan(request, stack)).Dangers);
+    const { status, body } = Accept.length === 0 ? first : await this.submit({ ...request, Accept }, stack);
     assert(status < 300, JSON.stringify(body));
     await this.settle();
     assert(this.view.deployments.unfinished.size === 0, 'the deployment has ended');

@@ -81,7 +81,7 @@ export class ControlledStack extends DeployedStack {
   }
 
   async rollBack(number?: number, runMs = RUN_MS): Promise<StartedRollback> {
-    const started = await this.rollbacks.start('shop', number);
+    const started = await this.rollbacks.start('shop', { number });
     this.sim.advance(runMs);
     return started;
   }

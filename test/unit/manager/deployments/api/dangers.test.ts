@@ -1,0 +1,163 @@
+import test from 'ava';
+import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
+import { unacceptedOf } from '#proto/text/plans/dangers.ts';
+import { file, publishing, StackLab, secretReference, service, volume } from './stack-lab.ts';
+
+function writer(name: string, source = 'shop_data', more = {}, mount = {}): NamedJson {
+  return service(name, { container: { Mounts: [{ ...volume(source, 'shop'), ...mount }] }, ...more });
+}
+
+function replicas(Replicas: number): object {
+  return { Mode: { Replicated: { Replicas } } };
+}
+
+function routed(labels: Record<string, string>): NamedJson {
+  const all = Object.entries({ host: 'shop.test', port: '80', ...labels });
+  return service('web', {
+    Labels: Object.fromEntries(all.map(([key, value]) => [`shoal.http.${key}`, value])),
+  });
+}
+
+function specsOf({ view }: StackLab): unknown {
+  return [...view.services.all()].map(({ spec }) => spec);
+}
+
+const [DB, WEB] = [writer('db'), service('web')];
+const OFFICE = '192.0.2.0/24';
+const LOGIN = { 'login.host': 'shop.test', 'login.port': '80', 'login.path': '/login' };
+const CACHE = {
+  VolumeOptions: { Labels: { 'shoal.volume.follow': 'false', 'com.docker.stack.namespace': 'shop' } },
+};
+
+const CHANGES: readonly (readonly [string, NamedJson[], NamedJson[], string?])[] = [
+  ['a second replica of a database', [DB], [writer('db', 'shop_data', replicas(2))], 'second-writer:db'],
+  [
+    'a second replica with the label',
+    [DB],
+    [writer('db', 'shop_data', { ...replicas(2), Labels: { 'shoal.accept': 'second-writer' } })],
+  ],
+  ['a third replica', [writer('db', 'shop_data', replicas(2))], [writer('db', 'shop_data', replicas(3))]],
+  ['a second service on a volume', [DB], [DB, writer('worker')]],
+  ['a renamed volume', [DB], [writer('db', 'shop_other')], 'data-left:db'],
+  ['a moved volume', [DB], [writer('db', 'shop_data', {}, { Target: '/other' })], 'data-left:db'],
+  ['a renamed cache', [writer('db', 'shop_a', {}, CACHE)], [writer('db', 'shop_b', {}, CACHE)]],
+  ['a forgotten database', [DB, WEB], [WEB], 'removal:db'],
+  [
+    'a forgotten database with a reader',
+    [DB, writer('copy', 'shop_data', {}, { ReadOnly: true })],
+    [writer('copy', 'shop_data', {}, { ReadOnly: true })],
+    'removal:db',
+  ],
+  ['a renamed database', [DB], [writer('postgres')]],
+  ['a removed service without data', [DB, WEB], [DB]],
+  ["a database's port", [WEB], [WEB, service('db', publishing(15_432, 5432))], 'database-port:db'],
+  [
+    "a database's port that stays",
+    [service('db', publishing(5432, 5432))],
+    [service('db', { ...publishing(5432, 5432), ...replicas(2) })],
+  ],
+  ["a web server's port", [DB], [DB, service('web', publishing(5432, 80))]],
+  ['a lost allowlist', [routed({ allow: OFFICE })], [routed({})], 'open-route:web'],
+  [
+    'a longer path without the allowlist',
+    [routed({ allow: OFFICE })],
+    [routed({ allow: OFFICE, ...LOGIN })],
+    'open-route:web',
+  ],
+  [
+    'a longer path with the allowlist',
+    [routed({ allow: OFFICE })],
+    [routed({ allow: OFFICE, ...LOGIN, 'login.allow': OFFICE })],
+  ],
+  [
+    'a removed path that had an allowlist',
+    [routed({ ...LOGIN, 'login.allow': OFFICE })],
+    [routed({})],
+    'open-route:web',
+  ],
+];
+
+for (const [what, before, Services, danger] of CHANGES)
+  test(`dangers: ${what} ${danger ? `needs --accept ${danger}` : 'is none'}`, async (t) => {
+    await using lab = await StackLab.open();
+    await lab.deploy({ Services: before });
+    const specs = specsOf(lab);
+    if (danger !== undefined) {
+      const refusal = await lab.submit({
+        Services,
+        Accept: ['old-data:db', danger.replace(/:.*/, ':other')],
+      });
+      t.regex(JSON.stringify(refusal.body), new RegExp(`with --accept ${danger}\\\\n`));
+      await lab.settle();
+      t.deepEqual(specsOf(lab), specs);
+    }
+    t.is((await lab.submit({ Services, Accept: danger ? [danger] : [] })).status, 201);
+  });
+
+test('dangers: an unknown one cannot be accepted', async (t) => {
+  await using lab = await StackLab.open();
+  for (const wrong of ['all', 'removal', 'removal:', 'remove:db'])
+    t.regex(
+      JSON.stringify((await lab.submit({ Services: [DB], Accept: [wrong] })).body),
+      /expected DANGER:NAME/,
+    );
+});
+
+test('dangers: a second stack that writes to the same directory has one', async (t) => {
+  await using lab = await StackLab.open();
+  const stack = (name: string, ReadOnly = false): DeploymentRequest => ({
+    Services: [
+      service(`${name}_db`, {
+        container: { Mounts: [{ Type: 'bind', Source: '/srv/db', Target: '/db', ReadOnly }] },
+      }),
+    ],
+  });
+  await lab.deploy(stack('shop'));
+  const dangers = async (isReadOnly: boolean) =>
+    unacceptedOf((await lab.plan(stack('staging', isReadOnly), 'staging')).Dangers);
+  t.deepEqual([await dangers(false), await dangers(true)], [['second-writer:db'], []]);
+});
+
+test('dangers: a rollback does not return to a database from before its upgrade', async (t) => {
+  await using lab = await StackLab.open();
+  lab.store.write([{ kind: 'keepRevisions' }]);
+  const upgraded = writer('db18', 'shop_data18');
+  for (const Services of [[DB, upgraded], [upgraded]]) await lab.deploy({ Services });
+  const rollBack = (query = '') => lab.api.call('POST', `/shoal/stacks/shop/rollback?${query}`);
+  t.regex(JSON.stringify((await rollBack()).body), /--accept old-data:db/);
+  t.is(lab.view.services.byName('shop_db'), undefined);
+  await rollBack('accept=old-data:db');
+  await lab.settle();
+  t.truthy(lab.view.services.byName('shop_db'));
+});
+
+test('dangers: a stack that leaves its volumes keeps a rotated secret until that is accepted', async (t) => {
+  await using lab = await StackLab.open();
+  const container = { Mounts: [volume('shop_data', 'shop')], Secrets: [secretReference('shop_key')] };
+  await lab.deploy({ Services: [service('db', { container })], Secrets: [file('shop_key', 'first')] });
+  await lab.api.call('POST', '/secrets/shop_key/rotate', file('', 'only here'));
+  t.regex(
+    JSON.stringify((await lab.api.call('DELETE', '/shoal/stacks/shop')).body),
+    /--accept rotated-value:key/,
+  );
+  t.true(lab.contents('secret').includes('shop_key=only here'));
+  await lab.api.call('DELETE', '/shoal/stacks/shop?accept=rotated-value:key');
+  t.deepEqual(lab.contents('secret'), []);
+});
+
+test("dangers: Docker's clients get a second writer only with the label, also by way of 0 replicas", async (t) => {
+  await using lab = await StackLab.open();
+  await lab.api.call('POST', '/services/create', DB);
+  const scale = async (count: number, Labels = {}): Promise<string> => {
+    const { version } = lab.view.services.byName('shop_db')!;
+    const spec = { ...DB, ...replicas(count), Labels };
+    const { status, body } = await lab.api.call('POST', `/services/shop_db/update?version=${version}`, spec);
+    return status < 300 ? 'done' : JSON.stringify(body);
+  };
+  const REFUSAL = /2 replicas of shop_db would write to shop_data.*shoal.accept=second-writer/;
+  t.regex(await scale(2), REFUSAL);
+  t.is(await scale(0), 'done');
+  t.regex(await scale(2), REFUSAL);
+  t.is(await scale(2, { 'shoal.accept': 'second-writer' }), 'done');
+  for (const count of [3, 0, 3]) t.is(await scale(count), 'done');
+});
