@@ -101,7 +101,11 @@ async function checkProject(
 
 async function deploy(cluster: E2eCluster, project: ComposeProject): Promise<string> {
   const env = machineVariables(project, { dataRoot: cluster.folder, socket: cluster.node('m1').socket });
-  const { code, out, err } = await cluster.tryShoal('m1', ['deploy'], env, project.folder);
+  const run = (...more: string[]) => cluster.tryShoal('m1', ['deploy', ...more], env, project.folder);
+  const first = await run();
+  // An ordinary project has no other danger.
+  const accepted = first.err.match(/(?<=--accept )database-port:\S+/g);
+  const { code, out, err } = accepted ? await run(`--accept=${accepted.join()}`) : first;
   if (code !== 0) throw new Error(`shoal deploy: exit ${code}\n${out}${err}`);
   return out + err;
 }

@@ -44,7 +44,10 @@ function checkKey(value: unknown, place: Place, report: Report): void {
   const rule = ruleOf(place.path);
   if (isParent(place.path)) checkChildren(value, place, report);
   else if (rule === undefined)
-    report.warn(place.key, 'has no effect: this release of Shoal does not know the key');
+    report.refuse(
+      place.key,
+      'this release of Shoal does not know the key, and would deploy without it: remove it',
+    );
   else if (rule.verdict === 'warned') report.warn(place.key, `has no effect: ${rule.note}`, rule.level);
   else if (rule.verdict === 'refused') report.refuse(place.key, rule.note);
 }

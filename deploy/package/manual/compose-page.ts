@@ -157,7 +157,7 @@ a loopback address is refused. Services of the same network need no published po
 
 ## Keys
 
-A key with the result *warning* has no effect. A key that is newer than this table is also ignored with a warning.
+A key with the result *warning* has no effect. A key that is newer than this table is refused.
 Warnings about harmless keys appear only with \`--verbose\`. Keys that start with \`x-\` are
 left to other programs. Networks, volumes, secrets and configs that no service uses are not created.
 `;

@@ -87,12 +87,12 @@ test('keys: each one that the table refuses or warns of is reported with its pla
   }
 });
 
-test('keys: one of a newer Compose is warned of, at any depth', (t) => {
-  const { warnings } = translatedService(
+test('keys: one of a newer Compose is refused, at any depth', (t) => {
+  const { problems } = translatedService(
     { novel: 1, ports: [{ target: 80, novel: 1 }] },
     { novel: 1, volumes: { v: { novel: 1 } } },
   );
-  t.deepEqual(placesOf(warnings), ['novel', 'volumes.v.novel', 'web novel', 'web ports.novel']);
+  t.deepEqual(placesOf(problems), ['novel', 'volumes.v.novel', 'web novel', 'web ports.novel']);
 });
 
 test('keys: extensions are left alone, unless they look like those of Shoal', (t) => {
