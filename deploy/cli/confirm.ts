@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 import type { Transport } from '#proto/api/client.ts';
 import { refused } from '#proto/base/errors.ts';
-import { parseAcceptances } from '#proto/types/dangers.ts';
+import { parseAcceptances } from '#proto/types/acceptance.ts';
 import { clusterName } from './cluster-name.ts';
 import { harmless } from './terminal.ts';
 

@@ -3,7 +3,7 @@ import { callApi, type Transport } from '#proto/api/client.ts';
 import type { PublishedPortJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
 import type { ServiceExplanation } from '#proto/api/services.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { withSecondWriterAccepted } from '#proto/types/dangers.ts';
+import { withSecondWriterAccepted } from '#proto/types/acceptance.ts';
 import { type AcceptOpts, acceptOption, yesOption } from './confirm.ts';
 import { clientFor, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';

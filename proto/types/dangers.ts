@@ -1,48 +1,13 @@
-import { invalid } from '../base/errors.ts';
+import type { DangerKind } from './acceptance.ts';
 import { settingsOf, volumeSettingsOf } from './settings/read.ts';
-import { SERVICE_SETTINGS } from './settings/table.ts';
-import { isWrittenVolume, type LabelMap, type Mount, type ServiceSpec } from './specs.ts';
+import { isWrittenVolume, type Mount, type ServiceSpec } from './specs.ts';
 import { hostFoldersIn } from './volumes/host-folders.ts';
 
-/* A danger is a side effect of a request that can lose or expose data. The managers refuse a request that does not name it. */
-
-const DANGER_KINDS = [
-  'second-writer',
-  'data-left',
-  'removal',
-  'old-data',
-  'moved-tag',
-  'database-port',
-  'open-route',
-  'rotated-value',
-] as const;
-export type DangerKind = (typeof DANGER_KINDS)[number];
-
-/** Returns the words by which a request accepts a danger. `name` is that in the Compose file. */
-export function acceptanceOf(kind: DangerKind, name: string): string {
-  return `${kind}:${name}`;
-}
-
-/** Returns the acceptances in lists that are separated by commas. Throws INVALID_ARGUMENT for another form. */
-export function parseAcceptances(lists: readonly string[]): string[] {
-  const acceptances = lists.flatMap((list) => list.split(',')).map((each) => each.trim());
-  const wrong = acceptances.find(
-    (each) => !DANGER_KINDS.some((kind) => each.startsWith(`${kind}:`) && !each.endsWith(':')),
-  );
-  if (wrong === undefined) return acceptances;
-  throw invalid(
-    `cannot accept ${JSON.stringify(wrong)}: expected DANGER:NAME as the plan shows it, such as second-writer:db. The dangers are ${DANGER_KINDS.join(', ')}`,
-  );
-}
+/* The rules about dangers that managers and clients must apply alike. */
 
 /** Whether a service's label accepts a danger for good. */
 export function acceptsByLabel(spec: Pick<ServiceSpec, 'labels'>, kind: DangerKind): boolean {
   return settingsOf(spec).accepts?.some((each) => each === kind) === true;
-}
-
-export function withSecondWriterAccepted(labels: LabelMap = {}): LabelMap {
-  const kinds = new Set([...(settingsOf({ labels }).accepts ?? []), 'second-writer']);
-  return { ...labels, [SERVICE_SETTINGS.accepts.label]: [...kinds].join() };
 }
 
 /** Returns the mounts in which a service writes files that are meant to outlast its tasks. */

@@ -2,7 +2,8 @@ import type { ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { refused } from '#proto/base/errors.ts';
-import { acceptanceOf, acceptsByLabel, secondWriterText } from '#proto/types/dangers.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
+import { acceptsByLabel, secondWriterText } from '#proto/types/dangers.ts';
 import { STACK_LABEL, shortName } from '#proto/types/stacks.ts';
 import { type AcceptOpts, askAboutDangers, type Target } from '../confirm.ts';
 

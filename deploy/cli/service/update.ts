@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { ServiceSpecJson } from '#proto/api/docker.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { withSecondWriterAccepted } from '#proto/types/dangers.ts';
+import { withSecondWriterAccepted } from '#proto/types/acceptance.ts';
 import { type AcceptOpts, acceptOption, yesOption } from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import { maybeAwaitCopies } from '../lifecycle/stopping.ts';

@@ -1,6 +1,7 @@
 import type { StackDanger, StackProblem } from '#proto/api/stacks.ts';
 import { problemAt } from '#proto/text/deployment-problems.ts';
-import { type DangerKind, dataMountsOf, secondWriterText } from '#proto/types/dangers.ts';
+import type { DangerKind } from '#proto/types/acceptance.ts';
+import { dataMountsOf, secondWriterText } from '#proto/types/dangers.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';

@@ -3,7 +3,7 @@ import type { StackDanger, StackRemovalView } from '#proto/api/stacks.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
-import { acceptanceOf } from '#proto/types/dangers.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';

@@ -20,7 +20,7 @@ import { isJsonObject } from '#proto/base/json.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { parseAuthObject } from '#proto/http/registry-auth.ts';
 import { Findings, type Place } from '#proto/text/deployment-problems.ts';
-import { parseAcceptances } from '#proto/types/dangers.ts';
+import { parseAcceptances } from '#proto/types/acceptance.ts';
 import { OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import type { LabelMap, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';

@@ -2,7 +2,8 @@ import type { StackDanger } from '#proto/api/stacks.ts';
 import { refused } from '#proto/base/errors.ts';
 import { formatProblem, type Place, problemAt } from '#proto/text/deployment-problems.ts';
 import { unacceptedText } from '#proto/text/plans/dangers.ts';
-import { acceptanceOf, acceptsByLabel, type DangerKind, parseAcceptances } from '#proto/types/dangers.ts';
+import { acceptanceOf, type DangerKind, parseAcceptances } from '#proto/types/acceptance.ts';
+import { acceptsByLabel } from '#proto/types/dangers.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
 

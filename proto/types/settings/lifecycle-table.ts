@@ -1,3 +1,4 @@
+import { ACCEPT_LABEL } from '../acceptance.ts';
 import type { Setting } from './setting.ts';
 import { BOOLEAN, duration, oneOf, orNever, someOf } from './value-types.ts';
 
@@ -28,7 +29,7 @@ export const LIFECYCLE_SETTINGS = {
     modes: ['replicated', 'global'],
   },
   accepts: {
-    label: 'shoal.accept',
+    label: ACCEPT_LABEL,
     type: someOf('second-writer', 'database-port'),
     help: 'These [dangers](../concepts/dangers.md) of the service stop no command.',
   },

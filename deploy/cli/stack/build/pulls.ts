@@ -1,6 +1,6 @@
 import type { PullPolicyJson, StackJson, StackPlanView } from '#proto/api/stacks.ts';
 import type { StackWarning } from '#proto/text/deployment-problems.ts';
-import { acceptanceOf } from '#proto/types/dangers.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { LoadedStack, Translation } from '../../compose/load.ts';

@@ -1,5 +1,5 @@
 import type { ContainerSpecJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
-import { acceptanceOf, withSecondWriterAccepted } from '#proto/types/dangers.ts';
+import { acceptanceOf, withSecondWriterAccepted } from '#proto/types/acceptance.ts';
 
 /** A change of a spec, which can be applied to a newer one than the user has seen. */
 export interface Edit {
