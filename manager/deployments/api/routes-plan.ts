@@ -64,18 +64,10 @@ function openedAddresses(
 ): StackDanger[] {
   const own = new Map([...before, ...after]);
   const replaced = new Set([...own.values()].map(({ service }) => service));
-  const others = [...view.services.all()].filter(
-    ({ spec, pendingDelete }) => !pendingDelete && !replaced.has(spec.name),
+  const others = [...view.services.all()].flatMap(({ spec, pendingDelete }) =>
+    pendingDelete || replaced.has(spec.name) ? [] : spec,
   );
-  const staying =
-    own.size === 0
-      ? []
-      : [
-          ...entriesOf(
-            view,
-            others.map(({ spec }) => spec),
-          ).values(),
-        ];
+  const staying = [...entriesOf(view, others).values()];
   const [old, next] = [before, after].map((entries) =>
     Map.groupBy([...staying, ...entries.values()], ({ host }) => host),
   );

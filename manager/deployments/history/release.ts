@@ -1,3 +1,4 @@
+import { ACCEPT_LABEL } from '#proto/types/acceptance.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { revisionsOf } from '../../control/revisions.ts';
@@ -35,10 +36,15 @@ export function releaseSpecsOf(
     if (present === undefined) return rotated;
     const isScaled = present.mode.kind === 'replicated' && spec.mode.kind === 'replicated';
     return {
-      ...withLabelsFrom(rotated, present.labels, isMaintenance),
+      ...withLabelsFrom(rotated, present.labels, isOfToday),
       ...(isScaled && { mode: present.mode }),
     };
   });
+}
+
+/** Scaling may have needed an acceptance. */
+function isOfToday(label: string): boolean {
+  return isMaintenance(label) || label === ACCEPT_LABEL;
 }
 
 /** Whether an entry of the history has changed more than the decisions of operators. A deployment of files always counts. */
@@ -66,7 +72,9 @@ function withLabelsFrom(
 ): ServiceSpec {
   const labels = [
     ...Object.entries(spec.labels ?? {}).filter(([label]) => !isChosen(label)),
-    ...Object.entries(source ?? {}).filter(([label]) => isChosen(label) && hasRouteFor(spec, label)),
+    ...Object.entries(source ?? {}).filter(
+      ([label]) => isChosen(label) && (!isLasting(label) || hasRouteFor(spec, label)),
+    ),
   ];
   return { ...spec, labels: Object.fromEntries(labels) };
 }

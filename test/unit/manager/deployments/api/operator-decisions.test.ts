@@ -111,7 +111,7 @@ test('by hand: a service whose route is removed keeps no label of it', async (t)
 
 test("rollback: restores the previous release, and keeps all of an operator's decisions since", async (t) => {
   await using shop = await Shop.after(release('good'), release('bad'));
-  await shop.update({}, { Mode: { Replicated: { Replicas: 3 } } });
+  await shop.update({ 'shoal.accept': 'second-writer' }, { Mode: { Replicated: { Replicas: 3 } } });
   await shop.update({ [MAINTENANCE]: 'true' });
   await shop.update({ [ALLOW]: OFFICE });
   await shop.post('/secrets/shop_key/rotate', file('', 'rotated'));
