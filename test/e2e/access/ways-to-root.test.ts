@@ -160,6 +160,7 @@ async function deployShop(cluster: E2eCluster): Promise<Record<string, string>> 
   await cluster.docker('m1', 'stack', 'deploy', '-d', '-c', withBind, 'shop');
   await cluster.shoal('m1', [
     'deploy',
+    '--accept=data-left:web',
     '--observe',
     '0s',
     '-f',

@@ -117,7 +117,7 @@ test('targets: two mounts at one path are refused, however the path is spelled',
 });
 
 test('targets: nothing can be mounted inside a mounted file, a secret or a config', (t) => {
-  const data = { key: { content: 'x' } };
+  const data = { key: { external: true } };
   const problemsOf = (service: object) =>
     placesOf(
       translated({ services: { web: { image: 'web', ...service } }, secrets: data, configs: data }).problems,
