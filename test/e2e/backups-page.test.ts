@@ -30,7 +30,7 @@ async function restoreStack(t: ExecutionContext, reader: ShopReader): Promise<vo
   t.is(await reader.inTask('m1', 'cat /data/orders'), '0');
 }
 
-test.serial('a volume is backed up, restored under another name, and restored in place', async (t) => {
+releaseTest('a volume is backed up, restored under another name, and restored in place', async (t) => {
   await using lab = await SwarmLab.open('ebp', 1, 0);
   const reader = new ShopReader(lab, 'guides/backups.md', home);
   writeShop(home);

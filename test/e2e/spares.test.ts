@@ -1,11 +1,11 @@
-import test from 'ava';
 import type { RaftView } from '#proto/api/managers.ts';
 import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { eventually } from '#test/support/wait-for.ts';
 
 /* A lost manager is replaced by a worker that is labelled as a spare. */
 
-test.serial('spare manager: replaces a lost manager, which returns as a worker', async (t) => {
+releaseTest('spare manager: replaces a lost manager, which returns as a worker', async (t) => {
   await withSharedManagers(t, async (cluster) => {
     await cluster.docker('m1', 'node', 'update', '--label-add', 'shoal.spare_manager=30', 'w1');
     t.regex(

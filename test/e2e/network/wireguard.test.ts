@@ -194,7 +194,7 @@ function joinAsPrinted(cluster: E2eCluster, node: string, printed: string): Prom
   return cluster.shoal(node, /swarm join .*/.exec(printed)?.[0].split(' ') ?? []);
 }
 
-test.serial('WireGuard: after cluster init, nothing is readable between the nodes', (t) =>
+releaseTest('WireGuard: after cluster init, nothing is readable between the nodes', (t) =>
   withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
     await dissolve(cluster);
     await joinAsPrinted(cluster, 'w1', await cluster.shoal('m1', initArgs(cluster)));
