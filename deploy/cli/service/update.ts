@@ -42,7 +42,8 @@ async function update(name: string, context: EditContext, opts: AcceptOpts): Pro
     ...(given.last(IMAGE) !== undefined && { resolveImage: given.last(NO_RESOLVE) ? '0' : '1' }),
   };
   const spec = await editedSpec({ ...service.Spec }, context);
-  const wanted: ServiceSpecJson = { ...service.Spec, ...spec };
+  // The edit marks removed labels with undefined, which the managers never see.
+  const wanted = JSON.parse(JSON.stringify({ ...service.Spec, ...spec })) as ServiceSpecJson;
   const replicas = wanted.Mode.Replicated?.Replicas ?? 0;
   const isAccepted = await acceptsSecondWriter(client, service, wanted, opts);
   const sent = isAccepted ? { ...spec, Labels: withSecondWriterAccepted(wanted.Labels) } : spec;

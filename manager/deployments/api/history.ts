@@ -85,6 +85,7 @@ async function rollBack(
     requestId: request.query.get('request-id') ?? undefined,
     logins: loginsIn(boolQuery(request.query, 'logins') ? await request.json<unknown>() : undefined),
     check(prepared) {
+      control.checkDeployment(prepared);
       const outline = outlineOf(store.copy(), prepared);
       refuseDangers(request.ref, allDangersOf(store.view(), { ...prepared, accepted }, outline));
     },

@@ -55,7 +55,7 @@ test('an abort does not bring back what an administrator has taken from a servic
   await lab.change('shop', { Stacks: ['cart'] });
   await lab.create(ADMINISTRATOR, spec('cart_web', { stack: 'cart', container: BIND }));
   const old = lab.view.services.byName('cart_web') as Service;
-  await lab.submit({ Services: [spec('cart_web')] }, 'cart');
+  await lab.submit({ Services: [spec('cart_web')], Accept: ['data-left:web'] }, 'cart');
   await lab.must(ADMINISTRATOR, 'POST', lab.updateOf('cart_web'), spec('cart_web', { stack: 'cart' }));
   const { id: deploymentId, status } = lab.view.deployments.first() as Deployment;
   const changed = [
