@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
@@ -441,6 +441,7 @@ async function imageThere(image: string, work: Promise<void>): Promise<void> {
     const code = codeOf(error);
     const message = `No such image: ${image}: ${messageOf(error)}`;
     if (code === 'UNAVAILABLE') throw new TemporaryError(message, { cause: error });
-    throw code === 'NOT_FOUND' ? new ShoalError('NOT_FOUND', message, { cause: error }) : error;
+    const fault = error instanceof TaskFaultError ? error.fault : undefined;
+    throw code === 'NOT_FOUND' ? new TaskFaultError(code, message, { cause: error, fault }) : error;
   });
 }
