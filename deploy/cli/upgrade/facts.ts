@@ -11,6 +11,7 @@ export async function readUpgradeFacts(client: EngineClient, target: string): Pr
     callApi(client, 'GET /services'),
     readVolumes(client),
   ]);
+  services.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
   const { migrationRisks } = await import('./migrations.ts');
   const { readDefaultsFacts } = await import('./defaults/facts.ts');
   const { changedDefaults } = await import('./defaults/risks.ts');
