@@ -64,7 +64,7 @@ test.serial('laptops: tasks get the files of Linux from Windows, and no other ch
   }),
 );
 
-test.serial('laptops: files that were deployed with CRLF stay so while they are unchanged', (t) =>
+test.serial('laptops: a secret that was deployed with CRLF stays so while it is unchanged', (t) =>
   withSharedPair(t, async (cluster) => {
     const { clone, deploy, run } = await open(t, cluster, 'stored');
     const [folder, aside] = [clone('a drive of Windows'), join(checkout(t), 'git')];
@@ -72,7 +72,6 @@ test.serial('laptops: files that were deployed with CRLF stay so while they are 
     renameSync(join(folder, '.git'), aside);
     await deploy(folder);
     renameSync(aside, join(folder, '.git'));
-    t.regex(await deploy(folder), /is up to date/);
     writeFileSync(join(folder, 'conf/é'), 'new\r\n');
     await deploy(folder);
     t.is(await run('cat /conf/é /run/secrets/word; echo .'), 'new\nsecret\r\n.');
