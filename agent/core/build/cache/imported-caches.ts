@@ -1,6 +1,6 @@
 import type { StoredImage } from '../../image/image-table.ts';
 import type { Images } from '../../image/images.ts';
-import { ociLayerOf, parseImageConfig } from '../../image/oci.ts';
+import { type Descriptor, ociLayerOf, parseImageConfig } from '../../image/oci.ts';
 import type { PortableStep } from '../../image/portable-step.ts';
 import type { ProgressSink } from '../../image/progress.ts';
 import type { ContentSource } from '../../image/transfer/source.ts';
@@ -48,7 +48,7 @@ export class ImportedCaches {
       // A cache does not contain the layers of base images.
       const below = (place.origin?.content.layers ?? []).map(ociLayerOf);
       const own = found.step.layers.slice(below.length);
-      const source = { ...found.source, confirm: async () => await found.source.confirm?.(own, signal) };
+      const source = confirmingOnly(found.source, own);
       return await images.fetchStep(
         { ...found.step, layers: [...below, ...own] },
         { source, progress, signal },
@@ -66,4 +66,14 @@ function fits({ config }: PortableStep, { origin, layers: count }: StepPlace): b
   const below = origin?.config.rootfs.diff_ids ?? [];
   const layers = parseImageConfig(Buffer.from(config)).rootfs.diff_ids;
   return layers.length === count && below.every((diffId, index) => layers[index] === diffId);
+}
+
+/** Returns the source in a form that confirms these blobs, whichever it is asked for. It may be an instance of a class. */
+function confirmingOnly(source: ContentSource, blobs: readonly Descriptor[]): ContentSource {
+  return {
+    ...source,
+    document: (...args) => source.document(...args),
+    blob: (...args) => source.blob(...args),
+    confirm: async (_asked, signal) => await source.confirm?.(blobs, signal),
+  };
 }
