@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
@@ -12,6 +13,7 @@ import { POSTGRES } from '../../support/databases/databases.ts';
 import { nextCopy } from '../../support/databases/standby-copies.ts';
 import { type E2eCluster, withCluster } from '../../support/e2e/e2e-cluster.ts';
 import { deployShop, pageOf, SHOP_HOST, writeShop } from '../../support/e2e/shop.ts';
+import { buildWebImage } from '../../support/e2e/web-image.ts';
 import { WebhookReceiver } from '../../support/servers/webhook-receiver.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -76,6 +78,46 @@ test.serial('the console shows a preview, and removes it', (t) =>
       'its data is gone',
       async () => (await cluster.lines('w1', 'volume', 'ls', '-q')).length === 0,
     );
+  }),
+);
+
+test.serial('the console has a box for the danger of a rollback, and of a second replica', (t) =>
+  withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const file = join(cluster.folder, 'compose.yaml');
+    for (const name of ['first', 'second']) {
+      const services = { db: { image: 'web:1', restart: 'always', volumes: [`${name}:/data`] } };
+      writeFileSync(file, JSON.stringify({ services, volumes: { [name]: {} } }));
+      await cluster.shoal('m1', ['deploy', '--observe=0s', '--accept=data-left:db', '-f', file, 'shop']);
+    }
+    await using browser = await launchBrowser(cluster);
+    const { page, errors, visit } = await openAsAdministrator(browser, cluster.node('m1'));
+    const dialog = page.getByRole('dialog');
+    const confirmAfterBoxes = async (name: string, dangers: readonly string[]): Promise<void> => {
+      for (const danger of dangers) {
+        const box = dialog.getByRole('checkbox', { name: `Accept the danger ${danger}` });
+        await box.waitFor();
+        t.true(await dialog.getByRole('button', { name }).isDisabled());
+        await box.check();
+      }
+      await dialog.getByRole('button', { name }).click();
+      await dialog.getByRole('button', { name: 'Close' }).click();
+    };
+    const inspect = (format: string) => cluster.docker('m1', 'service', 'inspect', '-f', format, 'shop_db');
+
+    await visit('/stacks/shop?deployment=1');
+    await page.getByRole('button', { name: 'Roll back to this' }).click();
+    await confirmAfterBoxes('Roll back', ['old-data:db', 'data-left:db']);
+    await cluster.shoal('m1', ['stack', 'wait', 'shop']);
+    t.is(await inspect('{{(index .Spec.TaskTemplate.ContainerSpec.Mounts 0).Source}}'), 'shop_first');
+
+    await visit('/services/shop_db');
+    await page.getByRole('button', { name: 'Scale' }).click();
+    await dialog.getByLabel('Tasks', { exact: true }).fill('2');
+    await dialog.getByText('corrupts a database').waitFor();
+    await confirmAfterBoxes('Scale', ['second-writer']);
+    t.is(await inspect('{{.Spec.Mode.Replicated.Replicas}}'), '2');
+    t.deepEqual(errors, []);
   }),
 );
 
