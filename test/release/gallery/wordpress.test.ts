@@ -4,7 +4,12 @@ import { drain, meetEvents } from '#test/support/gallery/events.ts';
 import type { Stack } from '#test/support/gallery/stack.ts';
 
 async function addReplicas(t: ExecutionContext, { cluster }: Stack): Promise<void> {
-  await cluster.shoal('m1', ['service', 'scale', 'wordpress_wordpress=3']);
+  await cluster.shoal('m1', [
+    'service',
+    'scale',
+    'wordpress_wordpress=3',
+    '--accept=second-writer:wordpress',
+  ]);
   await t.throwsAsync(cluster.ask('m1', 8080), { code: 'ECONNREFUSED' }, 'only loopback has the port');
 }
 
