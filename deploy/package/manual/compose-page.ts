@@ -93,7 +93,7 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   Services that the deployment has not changed keep running meanwhile. If a node cannot write the files, Shoal tries for a minute, and then fails with
   the cause. The next deployment or rollback tries again.
 - **A running migration keeps its files.** If another service fails, the services that share the directory roll back only when the migration
-  [has finished](../concepts/lifecycle.md#migrations-and-seed-scripts). To end that wait, and the migration, run \`shoal stack abort\`.
+  [has finished](../concepts/lifecycle.md#steps). To end that wait, and the migration, run \`shoal stack abort\`.
   There are [exceptions](../limits.md#deployments-and-rollbacks).
 - **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
   \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
@@ -141,11 +141,11 @@ a loopback address is refused. Services of the same network need no published po
 
 - A replica keeps its host name through crashes, moves and updates. Compose changes it in an update.
 - A failed deployment rolls changed services back, and removes new ones, except those that write to a volume.
-  [Other exceptions](../concepts/lifecycle.md#failed-deployments) protect data, too.
-- A service without \`restart\` and \`deploy\` [is done when it exits with 0](../concepts/lifecycle.md#exit-code-0), and runs again only when it changes. If it
+  [Other exceptions](../reference/first-starts.md#failed-deployments) protect data, too.
+- A service without \`restart\` and \`deploy\` [is done when it exits with 0](../concepts/lifecycle.md#roles), and runs again only when it changes. If it
   fails, Shoal restarts it as Docker Swarm does. Shoal also restarts a service with a published port or a route if it exits after its deployment.
-- An unhealthy task is replaced, [after 5 minutes](../concepts/lifecycle.md#unhealthy-tasks) if it writes to a volume, and never in its
-  [first start](../concepts/lifecycle.md#first-starts).
+- An unhealthy task is replaced, [after 5 minutes](../reference/first-starts.md#unhealthy-tasks) if it writes to a volume, and never in its
+  [first start](../reference/first-starts.md#first-starts).
 - An image's \`VOLUME\` and an anonymous volume [outlive updates](../guides/updates.md#anonymous-volumes).
 - If another service depends on a service with \`service_completed_successfully\`, the dependency becomes a
   [job](../concepts/services.md#jobs). An existing service keeps its mode if you add or remove such a dependency later.
