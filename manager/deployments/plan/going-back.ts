@@ -23,9 +23,10 @@ import {
 import { hasFinishedWith, removalsOfLaterRuns } from './finished-steps.ts';
 import { filesHeldUntilMs } from './held-files.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
+import { markedIfCutShort, mayFillData } from './new-data.ts';
 import { peerAheadOf } from './peers.ts';
 import { replacesSidecar } from './sidecars.ts';
-import { busyUntilMs, markedIfCutShort, mayFillData, newService } from './spared.ts';
+import { busyUntilMs, newService } from './spared.ts';
 import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
 import { earlyStopOf } from './stopped.ts';
 import type { Cause } from './verdicts.ts';

@@ -26,8 +26,9 @@ import {
   withLogLines,
 } from './going-back.ts';
 import { interferenceMessage } from './interference.ts';
+import { markedIfCutShort, stayingServices } from './new-data.ts';
 import { restartsOf } from './restarts.ts';
-import { busyUntilMs, markedIfCutShort, newService, stayingServices } from './spared.ts';
+import { busyUntilMs, newService } from './spared.ts';
 import { finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
 import { stopBefore } from './stopped.ts';
 import { causeOfStoppedUpdate } from './verdicts.ts';
