@@ -4,10 +4,11 @@ import { dataMountsOf, exclusiveDataOf } from '#proto/types/dangers.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import { dangerAt } from '../../control/acceptance.ts';
+import { volumeMountsOf } from '../../control/preparation/mounts.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
-import { dangerAt } from '../control/acceptance.ts';
-import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
+import { hasVolume } from '../control/volumes.ts';
 import type { Outline } from './outline.ts';
 
 /* Finds the data that a deployment leaves behind, revives, or gives to a writer of another stack. */

@@ -4,11 +4,11 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { Mount } from '#proto/types/specs.ts';
 import { lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { volumesToBackUp } from '../plan/backups.ts';
 import { overwrittenMountsOf, unwrittenMountsOf } from '../plan/stale-files.ts';
-import { changesTasks } from '../plan/wanted-spec.ts';
 import type { Outline } from './outline.ts';
 
 /* What a plan says about backups, and about jobs that run because their data has gone back. */

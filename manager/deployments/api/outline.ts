@@ -7,12 +7,12 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { objectDifferences } from '../../orchestrator/plan-difference.ts';
 import { versionOf } from '../../orchestrator/secret-versions.ts';
 import { keptDeployments, leavingServices } from '../../orchestrator/stacks.ts';
+import { specToWrite } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { Members } from '../plan/members.ts';
 import { settleObjects } from '../plan/objects.ts';
-import { specToWrite } from '../plan/wanted-spec.ts';
 
 /** A service that a deployment creates or changes, or a job that it runs. */
 export interface ServiceWrite {

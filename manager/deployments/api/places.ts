@@ -12,12 +12,12 @@ import {
   tiedNodeOf,
 } from '#proto/types/volumes/host-folders.ts';
 import type { NamedMount } from '#proto/types/volumes/rules.ts';
+import { nodesOfTasks } from '../../control/preparation/places/task-nodes.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { FREEING_LABEL } from '../../orchestrator/volumes/host-folders.ts';
 import { hasSeveralTasks, spreadingOf } from '../../orchestrator/volumes/sharing.ts';
 import { commonMountsOf, gathersAt, isFollowable } from '../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../store/view.ts';
-import { nodesOfTasks } from '../control/places/task-nodes.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import type { Outline } from './outline.ts';
 

@@ -7,10 +7,10 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
+import { dangerAt } from '../../control/acceptance.ts';
 import { addressOf } from '../../ingress/address.ts';
 import { leavingServices } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
-import { dangerAt } from '../control/acceptance.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 
 /* What a deployment does with the routes of its stack. */

@@ -4,13 +4,13 @@ import type { Node } from '#proto/types/objects.ts';
 import { nodeFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
 import { type NodeCallModules, nameOf } from '../../api/node-call.ts';
 import { surveyNode } from '../../api/node-survey.ts';
+import { newPortsOf } from '../../control/preparation/node-ports.ts';
+import { storageChangesOf } from '../../control/preparation/places/storage.ts';
+import { type NodeSurvey, undecidedPathsOf } from '../../control/preparation/places/survey.ts';
+import { mayBeTied } from '../../control/preparation/places/ties.ts';
+import { newDataOf } from '../../control/preparation/places/writers.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
-import { newPortsOf } from '../control/node-ports.ts';
-import { storageChangesOf } from '../control/places/storage.ts';
-import { type NodeSurvey, undecidedPathsOf } from '../control/places/survey.ts';
-import { mayBeTied } from '../control/places/ties.ts';
-import { newDataOf } from '../control/places/writers.ts';
 import type { StackRequest } from '../control/request.ts';
 
 const NAMES_MAX = 5;

@@ -1,5 +1,5 @@
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import { changesTasks, isUnchanged } from '../plan/wanted-spec.ts';
+import { changesTasks, isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 

@@ -4,9 +4,9 @@ import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { whyNoRepository } from '../../orchestrator/volumes/operations/begin.ts';
 import { unsavedHostFolders } from '../../orchestrator/volumes/recovery.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import { dataOfStack, needsBackup } from '../plan/backups.ts';
 import { Members } from '../plan/members.ts';
-import { changesTasks } from '../plan/wanted-spec.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 

@@ -1,13 +1,11 @@
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { hasFinished } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { hostsFirstStart } from '../../orchestrator/lifecycle.ts';
 import { isServer, mayEnd } from '../../orchestrator/steps.ts';
-import { changesTasks } from '../plan/wanted-spec.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 
@@ -26,17 +24,6 @@ export function withRunOnce(
   if (running !== undefined && !mayEnd(running.spec) && !hasFinished(stateOf(view, running)))
     findings.warn({ service: spec.name, key: 'restart' }, NO_LONGER_RESTARTED);
   return { ...spec, labels: { ...spec.labels, [SERVICE_SETTINGS.runsOnce.label]: 'true' } };
-}
-
-/**
- * Returns the spec with the running restart policy if that has the same effect: under `shoal.run-once`, the condition `any` restarts
- * only after a failure. Another policy would replace the task, and so run a finished step again.
- */
-export function withEquivalentRestart(spec: ServiceSpec, { task: { restart } }: ServiceSpec): ServiceSpec {
-  const wanted = { ...RESTART_DEFAULTS, ...spec.task.restart };
-  if (!restart || wanted.condition !== 'any' || !settingsOf(spec).runsOnce) return spec;
-  const isSame = sameValue({ ...RESTART_DEFAULTS, ...restart }, { ...wanted, condition: 'on-failure' });
-  return isSame ? { ...spec, task: { ...spec.task, restart } } : spec;
 }
 
 /**

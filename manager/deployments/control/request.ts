@@ -1,29 +1,21 @@
-import type { PullPolicyJson, StackBaseline, StackProblem } from '#proto/api/stacks.ts';
+import type { PullPolicyJson, StackBaseline } from '#proto/api/stacks.ts';
 import type { StackWarning } from '#proto/text/deployment-problems.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { Preview } from '#proto/types/previews.ts';
-import type { LabelMap, NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
+import type { LabelMap, NetworkSpec, SecretOrConfigSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import type { Survey } from './places/survey.ts';
+import type { SpecsRequest } from '../../control/preparation/request.ts';
 
 /** What a user wants a stack to be. All objects have the stack's label, and services refer to objects by name. */
-export interface StackRequest {
-  readonly stack: string;
-  readonly services: readonly ServiceSpec[];
+export interface StackRequest extends SpecsRequest {
   readonly networks: readonly NetworkSpec[];
   readonly secrets: readonly SecretOrConfigSpec[];
   readonly configs: readonly SecretOrConfigSpec[];
   readonly externalVolumes: readonly string[];
-  /** The names of the services whose images are not looked up. */
-  readonly unbuilt: readonly string[];
   /** The names of the services and other objects that could not be decoded, and so are not in the lists above. */
   readonly undecoded: readonly string[];
-  /** The names of the services that stay as they are, if the stack has them. */
-  readonly inactive?: readonly string[];
   /** The names of the services that are done if their tasks exit with 0 during the deployment. */
   readonly mayEnd?: readonly string[];
-  /** The names of the services whose owner has asked for the order start-first. */
-  readonly startsFirst?: readonly string[];
   /** The names of the services that could start first but for their CPU or memory reservations. */
   readonly startsFirstIfRoom?: readonly string[];
   /** The names of the services that get no requests, and have the order start-first only by default. */
@@ -36,10 +28,6 @@ export interface StackRequest {
   /** The dangers that do not stop the deployment. */
   readonly accepted?: readonly string[];
   readonly unsetVariables?: readonly UnsetVariable[];
-  /** The project's folder on the client, which may run on a node. */
-  readonly directory?: string | undefined;
-  /** By the name and digest of each image; absent until the images are pinned. */
-  readonly imageVolumes?: ReadonlyMap<string, ImageVolumes>;
   readonly requestId?: string;
   readonly baseline?: StackBaseline | undefined;
   /** Whether the stack's volumes are backed up first. If absent, the labels of the services decide. */
@@ -59,9 +47,6 @@ export interface StackRequest {
     DeploymentSpec,
     'keepsOthers' | 'replaces' | 'observeMs' | 'ignoresRequests' | 'message' | 'gitCommit'
   >;
-  readonly survey?: Survey;
-  /** What earlier steps have found. */
-  readonly problems: readonly StackProblem[];
   readonly warnings: readonly StackWarning[];
 }
 
@@ -72,11 +57,6 @@ export interface UnsetVariable {
   readonly service?: string;
   readonly key: string;
 }
-
-/** The paths of `VOLUME` in an image, or why they are unknown. */
-export type ImageVolumes =
-  | { readonly paths: readonly string[]; readonly unknown?: undefined }
-  | { readonly paths?: undefined; readonly unknown: 'unbuilt' | { readonly reason: string } };
 
 interface Labelled {
   readonly labels?: LabelMap;

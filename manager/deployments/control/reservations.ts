@@ -1,7 +1,7 @@
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { isJob, type ServiceSpec, type UpdateConfig } from '#proto/types/specs.ts';
-import { isUnchanged } from '../plan/wanted-spec.ts';
-import { derivedPathsOf } from './lasting-volumes.ts';
+import { derivedPathsOf } from '../../control/preparation/lasting-volumes.ts';
+import { isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 

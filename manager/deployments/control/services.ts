@@ -9,7 +9,7 @@ import { SPEC_CHECKS } from '../../control/service-checks.ts';
 import { withNetworkId } from '../../control/service-networks.ts';
 import { refuseCycle } from '../../orchestrator/dependencies/cycles.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
-import { changesTasks } from '../plan/wanted-spec.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import { withRunOnce } from './lifecycle.ts';
 import { ownerOf, ownerText, type StackRequest } from './request.ts';
 import type { Versions } from './secrets-and-configs.ts';

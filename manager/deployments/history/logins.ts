@@ -1,8 +1,8 @@
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { withAuth, withLoginOf } from '../../control/registry-auth.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import { changesTasks } from '../plan/wanted-spec.ts';
 
 /* The login in an earlier spec may have expired, as those of CI jobs do. Pure. */
 

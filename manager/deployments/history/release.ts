@@ -5,6 +5,7 @@ import { revisionsOf } from '../../control/revisions.ts';
 import { withReferences } from '../../control/secret-rotation.ts';
 import { answersToName, isRevoked, versionOf } from '../../orchestrator/secret-versions.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
+import { isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import {
   declaredLabelsOf,
@@ -13,7 +14,6 @@ import {
   isLasting,
   isMaintenance,
 } from '../control/set-by-hand.ts';
-import { isUnchanged } from '../plan/wanted-spec.ts';
 import type { HistoryEntry } from './history.ts';
 
 /*

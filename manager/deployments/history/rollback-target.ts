@@ -1,8 +1,8 @@
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
+import { isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import { isUnchanged } from '../plan/wanted-spec.ts';
 import { type HistoryEntry, historyOf, stackNotFound } from './history.ts';
 import { isRelease, releaseSpecsOf } from './release.ts';
 

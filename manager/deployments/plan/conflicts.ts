@@ -6,12 +6,12 @@ import { allJoinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { isSamePort, portsConflict } from '../../orchestrator/endpoints.ts';
 import { type RouteBook, routesOfOthers } from '../../orchestrator/routes/book.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
 import { whyUnreadable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { interferenceWith } from './interference.ts';
 import type { StepInput } from './step.ts';
-import { changesTasks } from './wanted-spec.ts';
 
 /* Checks a spec against the cluster just before it is written: what was true at the submission may have changed. */
 

@@ -11,9 +11,9 @@ import { isFinishedByRollback, type ServiceState } from '../../orchestrator/serv
 import { endedByItself, hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
 import { isServer } from '../../orchestrator/steps.ts';
 import { successorTask } from '../../orchestrator/succession.ts';
+import { changesTasks, haveSameContainers } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StepInput } from './step.ts';
-import { changesTasks, haveSameContainers } from './wanted-spec.ts';
 
 /* Keeps a rollback from running an old migration on newer data, if the migration is an ordinary service that exits with 0. */
 

@@ -11,6 +11,7 @@ import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
+import { changesTasks, specToWrite } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
 import {
   hindersRollback,
@@ -30,7 +31,6 @@ import { busyUntilMs, newService } from './spared.ts';
 import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
 import { earlyStopOf } from './stopped.ts';
 import type { Cause } from './verdicts.ts';
-import { changesTasks, specToWrite } from './wanted-spec.ts';
 
 /*
  * Undoes a deployment. One transaction gives the changed services their old specs, except those that `spared.ts` and `peers.ts` name.

@@ -1,8 +1,8 @@
 import type { ChangedService, Deployment } from '#proto/types/deployment.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
 import { currentUpdateOf } from '../../orchestrator/service-state.ts';
+import { isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import { isUnchangedButScaled } from './wanted-spec.ts';
 
 /** What has happened to a service apart from its deployment. Scaling does not count. */
 export type Interference = 'removed' | 'changed' | 'rolled-back';

@@ -1,10 +1,10 @@
 import { endedAtMs } from '#scheduler/slots.ts';
 import { type LostRun, lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
 import { newestOf } from '../../orchestrator/slots.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import { isWritten, type Member, type Members } from './members.ts';
 import { enter, type Step, type StepInput } from './step.ts';
 import type { Cause } from './verdicts.ts';
-import { changesTasks } from './wanted-spec.ts';
 
 /* What a deployment does when the data of its jobs goes back meanwhile. */
 

@@ -14,11 +14,11 @@ import { type Readiness, readinessOf } from '../../orchestrator/rollout/readines
 import { isFinishedByRollback, openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
+import { changesTasks, isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hasFinishedWith } from './finished-steps.ts';
 import { isServing } from './peers.ts';
 import { mayAwaitSidecar } from './sidecars.ts';
-import { changesTasks, isUnchanged } from './wanted-spec.ts';
 
 /** A service that a deployment wants the stack to have. */
 export interface Member {

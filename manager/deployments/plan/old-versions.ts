@@ -12,6 +12,7 @@ import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts
 import { isPaused, type ServiceState } from '../../orchestrator/service-state.ts';
 import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { isUp } from '../../orchestrator/update-progress.ts';
+import { isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import { surroundingsOf, whyUnwritable } from './conflicts.ts';
 import { awaitFileWrites } from './file-writes.ts';
 import {
@@ -32,7 +33,6 @@ import { busyUntilMs, newService } from './spared.ts';
 import { finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
 import { stopBefore } from './stopped.ts';
 import { causeOfStoppedUpdate } from './verdicts.ts';
-import { isUnchangedButScaled } from './wanted-spec.ts';
 
 /*
  * The stage `going-back`: observes the old versions as a deployment observes new ones. New services are removed when those run

@@ -4,8 +4,8 @@ import { arePeers } from '../../orchestrator/dependencies/peers.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
 import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import { changesTasks } from './wanted-spec.ts';
 
 /* The servers of one database take turns when a deployment goes back, as they do when it goes forward. */
 

@@ -5,13 +5,13 @@ import { AWAITED } from '../../orchestrator/dependencies/conditions.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { desiredOf, readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
+import { isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { backupSummaryOf } from './backups.ts';
 import { fileHolderOf } from './held-files.ts';
 import { isWritten, type Member, Members } from './members.ts';
 import { peerAheadOf } from './peers.ts';
 import { stepsLeftRunning } from './running-steps.ts';
-import { isUnchangedButScaled } from './wanted-spec.ts';
 
 interface ServiceProgress {
   readonly name: string;

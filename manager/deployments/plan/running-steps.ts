@@ -7,9 +7,9 @@ import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { hasSucceeded } from '../../orchestrator/slots.ts';
 import { leavingServices, servicesOfStack } from '../../orchestrator/stacks.ts';
 import { stepsEndAtMs, withPrerequisites } from '../../orchestrator/steps.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { StepInput } from './step.ts';
-import { changesTasks } from './wanted-spec.ts';
 
 /* A deployment ends while a step that no service waits for still runs. The next deployment must not cut that step short. */
 

@@ -7,9 +7,9 @@ import { hostServiceOf } from '../../orchestrator/dependencies/joins.ts';
 import { isSamePort } from '../../orchestrator/endpoints.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { leavingServices } from '../../orchestrator/stacks.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type StepInput, stoppingUntilMs } from './step.ts';
-import { changesTasks } from './wanted-spec.ts';
 
 /* A sidecar runs in the network namespace of another service, its host, and may be the program that listens on the host's ports. */
 

@@ -11,9 +11,9 @@ import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isCurrent } from '../../orchestrator/rollout/readiness.ts';
 import { activeOf } from '../../orchestrator/slots.ts';
 import { mayEnd, stepMsMaxOf, stepsEndAtMs, withPrerequisites } from '../../orchestrator/steps.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { StepInput } from './step.ts';
-import { changesTasks } from './wanted-spec.ts';
 
 /* Decides which tasks a rollback spares, because stopping them could leave data half written. Compose stops none. */
 

@@ -13,6 +13,7 @@ import { startChanges } from '../../orchestrator/stops.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import { resumeChanges, specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import { stableVersionOf } from '../../orchestrator/updates/stable-revision.ts';
+import { changesTasks, specToWrite } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
 import { keptSpecOf } from '../../store/kept-spec.ts';
 import {
@@ -29,7 +30,6 @@ import { cutMarkOf } from './running-steps.ts';
 import { awaitsRemoval, replacesSidecar } from './sidecars.ts';
 import { removal, type Step, type StepInput } from './step.ts';
 import type { Cause } from './verdicts.ts';
-import { changesTasks, specToWrite } from './wanted-spec.ts';
 
 /* Gives services their wanted specs, and records in the same transaction what they go back to. */
 

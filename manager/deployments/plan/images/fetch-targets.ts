@@ -11,8 +11,8 @@ import { fits } from '#scheduler/filters.ts';
 import { NodeLoad } from '#scheduler/node-load.ts';
 import { type CountedNodes, NodeLoads } from '#scheduler/node-loads.ts';
 import { Spreader } from '#scheduler/spread.ts';
+import { isUnchanged } from '../../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { isUnchanged } from '../wanted-spec.ts';
 import { takesImageCalls } from './reachable.ts';
 import { imagesOf } from './uses.ts';
 

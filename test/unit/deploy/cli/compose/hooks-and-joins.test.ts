@@ -1,6 +1,6 @@
 import test from 'ava';
 import { checkServiceLabels } from '#manager/control/service-labels.ts';
-import { changesTasks, isUnchanged } from '#manager/deployments/plan/wanted-spec.ts';
+import { changesTasks, isUnchanged } from '#manager/orchestrator/wanted-spec.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { placesOf, specOf, translated, translatedService } from './translated.ts';
 

@@ -1,5 +1,5 @@
+import type { NodeSurvey } from '#manager/control/preparation/places/survey.ts';
 import { decodeStackRequest } from '#manager/deployments/api/request.ts';
-import type { NodeSurvey } from '#manager/deployments/control/places/survey.ts';
 import type { PreparedStack } from '#manager/deployments/control/prepare.ts';
 import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
 import type { NodeId } from '#proto/types/ids.ts';

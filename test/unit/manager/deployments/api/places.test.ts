@@ -1,6 +1,6 @@
 import test from 'ava';
+import type { NodeSurvey } from '#manager/control/preparation/places/survey.ts';
 import { newDeployment } from '#manager/deployments/control/deployments.ts';
-import type { NodeSurvey } from '#manager/deployments/control/places/survey.ts';
 import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';

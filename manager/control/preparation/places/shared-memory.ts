@@ -6,7 +6,7 @@ import { nodeVolumesOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts'
 import { hasSeveralTasks } from '../../../orchestrator/volumes/sharing.ts';
 import { gatheringVolumesOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../../store/view.ts';
-import type { StackDraft } from '../stack-draft.ts';
+import type { SpecsDraft } from '../request.ts';
 import { changesPlace } from './shared-volumes.ts';
 import { nodesOfTasks } from './task-nodes.ts';
 
@@ -41,7 +41,7 @@ export function sharedMemoryOf(
  * one away from those that are tied.
  */
 export function checkOthersApart(
-  { view, findings }: StackDraft,
+  { view, findings }: SpecsDraft,
   path: string,
   homes: ReadonlyMap<ServiceSpec, NodeId>,
   others: readonly ServiceSpec[],

@@ -1,11 +1,11 @@
 import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { servicesOfStack } from '../../../orchestrator/stacks.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { ownerOf } from '../request.ts';
-import type { StackDraft } from '../stack-draft.ts';
-import { volumeMountsOf } from '../volumes.ts';
+import { volumeMountsOf } from '../mounts.ts';
+import type { SpecsDraft } from '../request.ts';
 import { type Storage, type Survey, storageOf } from './survey.ts';
 
 /* A node keeps the driver and options with which it has created a volume, so a deployment that changes them is refused. */
@@ -32,7 +32,7 @@ export function storageChangesOf(
       const wanted = storageOf(mount);
       const before = mounts.filter(({ source }) => source === mount.source).map(storageOf);
       // The file says nothing about the storage of an external volume.
-      const isExternal = sameValue(wanted, FOLDER) && ownerOf(mount.volume ?? {}) === undefined;
+      const isExternal = sameValue(wanted, FOLDER) && mount.volume?.labels?.[STACK_LABEL] === undefined;
       const isKnown = (before.length > 0 ? before : [FOLDER]).some((each) => sameValue(each, wanted));
       return isExternal || isKnown
         ? []
@@ -43,7 +43,7 @@ export function storageChangesOf(
 }
 
 export function checkStorage(
-  { view, stack, findings }: StackDraft,
+  { view, stack, findings }: SpecsDraft,
   specs: readonly ServiceSpec[],
   survey: Survey,
 ): void {

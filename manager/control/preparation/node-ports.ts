@@ -4,8 +4,7 @@ import { routedSpecsOf } from '../../orchestrator/routes/book.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
-import type { StackRequest } from './request.ts';
-import type { StackDraft } from './stack-draft.ts';
+import type { SpecsDraft, SpecsRequest } from './request.ts';
 
 /* An ingress port is forwarded without a socket, so it would silently take the clients of a node's program, such as sshd. */
 
@@ -29,7 +28,7 @@ function numbersOf(ports: readonly PortConfig[] = []): number[] {
 }
 
 /** Whether a service leaves the host network, also by a renaming. Its sockets look like those of a node's programs. */
-function leavesHostNetwork(view: StoreView, { stack, services, inactive, settings }: StackRequest): boolean {
+function leavesHostNetwork(view: StoreView, { stack, services, inactive, settings }: SpecsRequest): boolean {
   const isOnHost = ({ task }: ServiceSpec): boolean =>
     networkIdsOf(task).some(
       (id) => (view.networks.get(id) ?? view.networks.byName(id))?.spec.driver === 'host',
@@ -43,7 +42,7 @@ function leavesHostNetwork(view: StoreView, { stack, services, inactive, setting
 }
 
 /** Refuses, for each service, the first new port on which a program of a node listens. */
-export function checkNodePorts({ view, findings }: StackDraft, request: StackRequest): void {
+export function checkNodePorts({ view, findings }: SpecsDraft, request: SpecsRequest): void {
   const { services, survey } = request;
   const used = survey?.nodes.flatMap(({ nodeId, ports = [] }) => ports.map((port) => ({ nodeId, port })));
   if (!used?.length || leavesHostNetwork(wholeOf(view), request)) return;

@@ -5,9 +5,9 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { startSameTasks } from '#proto/types/settings/task-labels.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { withLiveLabelsOf, withoutLiveLabels } from '#proto/types/volumes/live-labels.ts';
-import { withAllowedScale } from '../../orchestrator/autoscale/allowed-scale.ts';
-import { idleMsOf } from '../../orchestrator/autoscale/settings.ts';
-import { normalPortsOf, normalSpecOf, normalTaskOf } from '../../orchestrator/normal-spec.ts';
+import { withAllowedScale } from './autoscale/allowed-scale.ts';
+import { idleMsOf } from './autoscale/settings.ts';
+import { normalPortsOf, normalSpecOf, normalTaskOf } from './normal-spec.ts';
 
 /* Compares the spec that a deployment wants with the spec that a service has. */
 

@@ -1,10 +1,12 @@
 import type { NoticeLevel, StackDanger } from '#proto/api/stacks.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
-import { changesTasks } from '../plan/wanted-spec.ts';
-import { dangerAt } from './acceptance.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
+import { dangerAt } from '../acceptance.ts';
 import { postponedOriginNotes, withoutNewOrigins, withRunningOrigins } from './file-origins.ts';
 import { imageOf } from './image-volumes.ts';
 import {
@@ -15,9 +17,7 @@ import {
   unnamedPathsOf,
   withLastingVolumes,
 } from './lasting-volumes.ts';
-import { withEquivalentRestart } from './lifecycle.ts';
-import type { StackRequest } from './request.ts';
-import type { StackDraft } from './stack-draft.ts';
+import type { SpecsDraft, SpecsRequest } from './request.ts';
 
 /* Decides what the new tasks of a service keep of the old ones' data, and what the plan says about it. */
 
@@ -25,7 +25,7 @@ const FOR_SCRATCH = `For scratch data, mount a tmpfs there, or an anonymous volu
 
 /** A service of a request, with its final spec. */
 interface Outcome {
-  readonly request: StackRequest;
+  readonly request: SpecsRequest;
   readonly spec: ServiceSpec;
   readonly running: ServiceSpec | undefined;
   /** The paths whose data should outlive a task. */
@@ -34,8 +34,8 @@ interface Outcome {
 
 /** Returns the specs with names for their anonymous volumes and those of their images, and the losses of data that this cannot avoid. */
 export function prepareStarts(
-  { view, findings, stack }: StackDraft,
-  request: StackRequest,
+  { view, findings, stack }: SpecsDraft,
+  request: SpecsRequest,
   specs: readonly ServiceSpec[],
 ): { readonly services: ServiceSpec[]; readonly dangers: StackDanger[] } {
   const dangers: StackDanger[] = [];
@@ -60,7 +60,7 @@ export function prepareStarts(
 
 /** Returns a spec that replaces no task, if the files are those of the running ones. A new task would lose an anonymous volume. */
 function asRunning(
-  request: StackRequest,
+  request: SpecsRequest,
   wanted: ServiceSpec,
   running: ServiceSpec,
   paths: readonly string[],
@@ -73,6 +73,17 @@ function asRunning(
   );
   const kept = withEquivalentRestart(spec, running);
   return changesTasks({ spec: running }, kept) ? undefined : kept;
+}
+
+/**
+ * Returns the spec with the running restart policy if that has the same effect: under `shoal.run-once`, the condition `any` restarts
+ * only after a failure. Another policy would replace the task, and so run a finished step again.
+ */
+function withEquivalentRestart(spec: ServiceSpec, { task: { restart } }: ServiceSpec): ServiceSpec {
+  const wanted = { ...RESTART_DEFAULTS, ...spec.task.restart };
+  if (!restart || wanted.condition !== 'any' || !settingsOf(spec).runsOnce) return spec;
+  const isSame = sameValue({ ...RESTART_DEFAULTS, ...restart }, { ...wanted, condition: 'on-failure' });
+  return isSame ? { ...spec, task: { ...spec.task, restart } } : spec;
 }
 
 function notesOfKept({ spec, paths }: Outcome): string[] {

@@ -5,7 +5,7 @@ import { isJob, type Mount, type ServiceSpec, type UpdateConfig } from '#proto/t
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { derivedVolumeName, isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
 import { imageOf } from './image-volumes.ts';
-import type { StackRequest } from './request.ts';
+import type { SpecsRequest } from './request.ts';
 
 /* Compose hands a container's anonymous volumes to its successor. Here they get names, and so are followed like any other. */
 
@@ -23,13 +23,13 @@ export function derivedPathsOf(spec: ServiceSpec | undefined): string[] {
 }
 
 /** Returns the paths whose data a wanted service should keep. While its image is unknown, those that it has stay. */
-export function lastingPathsOf(request: StackRequest, spec: ServiceSpec, running?: ServiceSpec): string[] {
+export function lastingPathsOf(request: SpecsRequest, spec: ServiceSpec, running?: ServiceSpec): string[] {
   return unnamedPathsOf(spec, request.imageVolumes?.get(imageOf(spec))?.paths ?? derivedPathsOf(running));
 }
 
 /** Returns the spec with named volumes at these paths. It then stops first, unless its owner has asked for start-first. */
 export function withLastingVolumes(
-  { stack, startsFirst }: StackRequest,
+  { stack, startsFirst }: SpecsRequest,
   spec: ServiceSpec,
   paths: readonly string[],
 ): ServiceSpec {

@@ -7,7 +7,7 @@ import { normalTaskOf } from '../../../orchestrator/normal-spec.ts';
 import { placementCheckOf } from '../../../orchestrator/placement.ts';
 import { commonMountsOf, gatheringVolumesOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../../store/view.ts';
-import type { StackDraft } from '../stack-draft.ts';
+import type { SpecsDraft } from '../request.ts';
 
 /* Under Compose, all containers that name a volume have the same files. On a cluster they must run on one node for that. */
 
@@ -21,7 +21,7 @@ export function withSharedVolumes(spec: ServiceSpec): ServiceSpec {
 
 /** Refuses services that share volumes if each has a suitable node, but no node suits all. */
 export function checkCommonNode(
-  draft: StackDraft,
+  draft: SpecsDraft,
   specs: readonly ServiceSpec[],
   others: readonly ServiceSpec[],
 ): void {

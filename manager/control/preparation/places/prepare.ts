@@ -1,7 +1,6 @@
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import type { StackRequest } from '../request.ts';
-import type { StackDraft } from '../stack-draft.ts';
+import type { SpecsDraft, SpecsRequest } from '../request.ts';
 import { checkCommonNode, withSharedVolumes } from './shared-volumes.ts';
 import { checkStorage } from './storage.ts';
 import { NO_SURVEY } from './survey.ts';
@@ -10,10 +9,10 @@ import { checkPlainWriters } from './writers.ts';
 
 /** Returns the specs with the labels and constraints that keep their tasks with their data, and finds what endangers it. */
 export function withPlaces(
-  draft: StackDraft,
+  draft: SpecsDraft,
   specs: readonly ServiceSpec[],
   staying: readonly Service[],
-  { survey = NO_SURVEY, directory }: StackRequest,
+  { survey = NO_SURVEY, directory }: SpecsRequest,
 ): ServiceSpec[] {
   const others = staying.map(({ spec }) => spec);
   const sharing = specs.map(withSharedVolumes);

@@ -18,9 +18,9 @@ import { placementCheckOf } from '../../../orchestrator/placement.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
 import { gatheringVolumesOf, groupsOf, joinKeysOf } from '../../../orchestrator/volumes/spec-groups.ts';
+import { changesTasks } from '../../../orchestrator/wanted-spec.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
-import { changesTasks } from '../../plan/wanted-spec.ts';
-import type { StackDraft } from '../stack-draft.ts';
+import type { SpecsDraft } from '../request.ts';
 import { bestNodeOf } from './first-node.ts';
 import { checkOthersApart, sharedMemoryOf } from './shared-memory.ts';
 import { changesPlace } from './shared-volumes.ts';
@@ -42,7 +42,7 @@ export function mayBeTied(spec: ServiceSpec): boolean {
 
 /** Returns the specs with their ties. `others` are the services of the cluster that the deployment leaves as they are. */
 export function withTies(
-  draft: StackDraft,
+  draft: SpecsDraft,
   specs: readonly ServiceSpec[],
   others: readonly ServiceSpec[],
   survey: Survey,
@@ -69,7 +69,7 @@ function withTie(spec: ServiceSpec, nodeId: NodeId | undefined): ServiceSpec {
 }
 
 class Ties {
-  readonly #draft: StackDraft;
+  readonly #draft: SpecsDraft;
   readonly #view: StoreView;
   readonly #specs: readonly ServiceSpec[];
   readonly #survey: Survey;
@@ -82,7 +82,7 @@ class Ties {
   readonly #ties = new Map<ServiceSpec, NodeId>();
 
   constructor(
-    draft: StackDraft,
+    draft: SpecsDraft,
     specs: readonly ServiceSpec[],
     others: readonly ServiceSpec[],
     survey: Survey,

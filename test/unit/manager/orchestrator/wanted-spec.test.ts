@@ -1,5 +1,5 @@
 import test from 'ava';
-import { changesTasks, isUnchanged, specToWrite } from '#manager/deployments/plan/wanted-spec.ts';
+import { changesTasks, isUnchanged, specToWrite } from '#manager/orchestrator/wanted-spec.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ContainerSpec, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';

@@ -3,20 +3,21 @@ import { messageOf } from '#proto/base/errors.ts';
 import { parseImageName } from '#proto/types/image-name.ts';
 import { type ServiceSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
-import { inTime, type PinModules, RESOLVE_MS_MAX } from '../../control/image-pin.ts';
+import { stackOf } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
-import { type ImageVolumes, ownerOf, type StackRequest } from './request.ts';
+import { inTime, type PinModules, RESOLVE_MS_MAX } from '../image-pin.ts';
+import type { ImageVolumes, SpecsRequest } from './request.ts';
 
 /** Each path becomes a volume for each replica. */
 const PATHS_MAX = 32;
 
 /** Returns the request with the volumes that its pinned images declare, and the images that its services run now. */
-export async function withImageVolumes(
+export async function withImageVolumes<Request extends SpecsRequest>(
   view: StoreView,
-  request: StackRequest,
+  request: Request,
   modules: PinModules,
   signal: AbortSignal,
-): Promise<StackRequest> {
+): Promise<Request> {
   const { stack, services, problems } = request;
   // The caller may not learn anything about an image that was refused.
   const accepted = services.filter(
@@ -24,7 +25,7 @@ export async function withImageVolumes(
   );
   const running = accepted
     .flatMap(({ name }) => view.services.byName(name)?.spec ?? [])
-    .filter((spec) => ownerOf(spec) === stack);
+    .filter((spec) => stackOf({ spec }) === stack);
   // If two specs have one image, the requested one has the newer login.
   const byImage = new Map([...running, ...accepted].map((spec) => [imageOf(spec), spec]));
   const entries = [...byImage].map(
@@ -33,14 +34,14 @@ export async function withImageVolumes(
   return { ...request, imageVolumes: new Map(await Promise.all(entries)) };
 }
 
-/** Returns the key of a service in `StackRequest.imageVolumes`. */
+/** Returns the key of a service in `SpecsRequest.imageVolumes`. */
 export function imageOf({ task }: ServiceSpec): string {
   return withPinnedImage(task).container.image;
 }
 
 export async function imageVolumesOf(
   spec: ServiceSpec,
-  { unbuilt }: Pick<StackRequest, 'unbuilt'>,
+  { unbuilt }: Pick<SpecsRequest, 'unbuilt'>,
   { images, clock }: PinModules,
   signal: AbortSignal,
 ): Promise<ImageVolumes> {

@@ -6,8 +6,8 @@ import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { servicesOfStack } from '../../../orchestrator/stacks.ts';
 import { FREEING_LABEL } from '../../../orchestrator/volumes/host-folders.ts';
 import type { StoreView } from '../../../store/view.ts';
-import type { StackDraft } from '../stack-draft.ts';
-import { volumeMountsOf } from '../volumes.ts';
+import { volumeMountsOf } from '../mounts.ts';
+import type { SpecsDraft } from '../request.ts';
 import type { PlainContainer, Survey } from './survey.ts';
 
 /* Refuses a deployment whose tasks would write beside a plain container, or start from a copy of files that still change. */
@@ -52,7 +52,7 @@ function writtenPathsOf(spec: ServiceSpec): string[] {
 }
 
 export function checkPlainWriters(
-  draft: StackDraft,
+  draft: SpecsDraft,
   specs: readonly ServiceSpec[],
   survey: Survey,
   directory: string | undefined,
