@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
-import type { Cluster, Node, Task } from '#proto/types/objects.ts';
+import type { Cluster, Node, Service, Task } from '#proto/types/objects.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -219,6 +219,10 @@ function hashed(table: TableName, row: object): object {
       ...row,
       status: { ...(row as Task).status, fault: undefined, openPorts: undefined, oomKill: undefined },
     };
+  if (table === 'service') {
+    const { update } = row as Service;
+    return { ...row, update: update && { ...update, placedBefore: undefined } };
+  }
   if (table === 'node') {
     const { description } = row as Node;
     return { ...row, description: description && { ...description, routedSubnets: undefined } };

@@ -136,6 +136,7 @@ export const updateStatus = messageConverter<UpdateStatus, wire.UpdateStatus>('u
   promoted: optional(flag),
   stableVersion: optional(uint64),
   startsFirst: optional(flag),
+  placedBefore: optional(uint64),
 });
 
 const jobRun = messageConverter<JobRun, wire.JobRun>('run of a job', {

@@ -291,6 +291,8 @@ export interface UpdateStatus {
   readonly stableVersion?: number;
   /** The rollback starts each task before it stops the one that it replaces, although the spec does not ask for that. */
   readonly startsFirst?: boolean;
+  /** The replicas that had a node when the update began, if those were fewer than its spec asks for. It waits for no more. */
+  readonly placedBefore?: number;
 }
 
 /** One version of a service's spec. Stored while the service or a task refers to it, or while it is kept for rollbacks. */

@@ -73,7 +73,7 @@ export const anyUpdateStatus = object<UpdateStatus>(
     message: text,
     targetVersion: count,
   },
-  { completedAtMs: count, promoted: flag, stableVersion: count, startsFirst: flag },
+  { completedAtMs: count, promoted: flag, stableVersion: count, startsFirst: flag, placedBefore: count },
 );
 
 export const anyJobSchedule = object<JobSchedule>(
