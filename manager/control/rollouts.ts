@@ -4,6 +4,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { rebalancingRefusal } from '#scheduler/rebalance.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
+import { roomMarkOf } from '../orchestrator/rollout/room.ts';
 import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
 import { stackOf } from '../orchestrator/stacks.ts';
 import { requestedRollback } from '../orchestrator/updates/stable-revision.ts';
@@ -43,7 +44,10 @@ export class Rollouts {
       refuseOverwrittenChange(view, service, previousSpec);
       checkClusterState(store.view(), previousSpec, id);
       checkRoutes(view, { written: [previousSpec], nowMs: clock.wallMs() });
-      const rollback = requestedRollback(new ServiceState(view, service), this.#requested());
+      const rollback = requestedRollback(
+        new ServiceState(view, service),
+        this.#requested(service, previousSpec),
+      );
       await numbering.write(
         { id, spec: previousSpec, isAlone: true },
         {
@@ -109,18 +113,19 @@ export class Rollouts {
   }
 
   /** Returns the change that makes the update to a restored spec a rollback, which does not wait for dependencies. */
-  #withoutWaiting({ id: serviceId }: Service, spec: ServiceSpec): Change[] {
+  #withoutWaiting(service: Service, spec: ServiceSpec): Change[] {
     if (settingsOf(spec).dependsOn === undefined || isJob(spec.mode)) return [];
-    return [{ kind: 'annotateSpec', serviceId, update: this.#requested() }];
+    return [{ kind: 'annotateSpec', serviceId: service.id, update: this.#requested(service, spec) }];
   }
 
-  #requested(): UpdateStatus {
+  #requested(service: Service, spec: ServiceSpec): UpdateStatus {
     const startedAtMs = Math.floor(this.#modules.clock.wallMs());
     return {
       state: 'rollback_started',
       startedAtMs,
       message: 'manually requested rollback',
       targetVersion: 0,
+      ...roomMarkOf(new ServiceState(this.#modules.store.view(), service), spec),
     };
   }
 }

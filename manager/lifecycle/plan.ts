@@ -10,6 +10,7 @@ import { isRestarting } from '../orchestrator/dependencies/origin.ts';
 import { joinersOf } from '../orchestrator/dependencies/partners.ts';
 import { hasFirstStart } from '../orchestrator/lifecycle.ts';
 import { desiredOf, isUpdating } from '../orchestrator/rollout/readiness.ts';
+import { roomMarkOf } from '../orchestrator/rollout/room.ts';
 import { isPaused, type ServiceState, updateConfigOf } from '../orchestrator/service-state.ts';
 import { activeOf } from '../orchestrator/slots.ts';
 import { stackOf } from '../orchestrator/stacks.ts';
@@ -107,6 +108,7 @@ function planRestart(state: ServiceState, nowMs: number): LifecyclePlan {
     startedAtMs: nowMs,
     targetVersion: 0,
     promoted: true,
+    ...roomMarkOf(state, spec),
   };
   const changes: Change[] = [
     { kind: 'putService', service: { id, spec: { ...spec, task } } },

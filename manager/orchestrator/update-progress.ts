@@ -7,6 +7,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isKeptApart, isRebalanced } from '#scheduler/rebalance.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { isUnhealthy } from './lifecycle.ts';
+import { slotsLeftWaiting } from './rollout/room.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
 import {
   activeOf,
@@ -68,7 +69,10 @@ export function outdatedSlots(state: ServiceState): Slot[] {
 
 /** Returns the replaceable slots that have the current spec, whether or not the update had to change them. */
 export function updatedSlots(state: ServiceState): Slot[] {
-  return state.slots.filter((slot) => isReplaceable(state, slot) && !state.isOutdatedSlot(slot));
+  const waiting = slotsLeftWaiting(state);
+  return state.slots.filter(
+    (slot) => isReplaceable(state, slot) && !state.isOutdatedSlot(slot) && !waiting.has(slot.key),
+  );
 }
 
 /** Returns how many more slots may be replaced while the update waits for its canaries; otherwise Infinity. */
@@ -121,7 +125,7 @@ function releasedAtMs(state: ServiceState, task: Task): number {
 export function inFlightUntilMs({ state }: Pick<Progress, 'state'>, slot: Slot): number {
   const fit = taskToKeep(state, slot);
   if (fit === undefined || fit.status.state === TaskState.Running) return 0;
-  return (fit.attempt ?? 0) > 0 ? 0 : overdueAtMs(state, fit);
+  return (fit.attempt ?? 0) > 0 || slotsLeftWaiting(state).has(slot.key) ? 0 : overdueAtMs(state, fit);
 }
 
 /** Like `inFlightUntilMs`, plus the delay of the update settings after each slot. */

@@ -13,6 +13,7 @@ import { isEndOfTask, reasonInStatus } from './rollout/causes.ts';
 import { judgeRollout } from './rollout/judge.ts';
 import { awaiting, limitOf, type RolloutPolicy, updatePolicy } from './rollout/policies.ts';
 import { isUpdating } from './rollout/readiness.ts';
+import { roomMarkOf, slotsLeftWaiting } from './rollout/room.ts';
 import { judgedRevisionsOf, verdictChange } from './rollout/verdicts.ts';
 import {
   hasCanariesBeside,
@@ -96,6 +97,7 @@ function begin(state: ServiceState, nowMs: number): Plan {
     startedAtMs: nowMs,
     message: IN_PROGRESS,
     targetVersion,
+    ...roomMarkOf(state, state.service.spec),
   };
   return { changes: [setStatus(state, inheritStableRevision(state, status))] };
 }
@@ -140,7 +142,10 @@ function phaseOf(progress: Progress, status: UpdateStatus, context: ReconcileCon
   }
   const canariesOf = openCanaryOf(state.service);
   const isTrial = canariesOf !== undefined && outdatedSlots(state).length > 0;
-  const slots = isTrial ? updatedSlots(state) : state.slots.filter((slot) => isReplaceable(state, slot));
+  const waiting = slotsLeftWaiting(state);
+  const slots = isTrial
+    ? updatedSlots(state)
+    : state.slots.filter((slot) => isReplaceable(state, slot) && !waiting.has(slot.key));
   const isReplacing = isTrial && slots.length < canariesOf(state.slots.length);
   const move = awaitedMoveOf(state, status, context);
   const errors = canaryErrorsOf(progress, status, context);

@@ -11,8 +11,10 @@ import { isActive } from '#scheduler/slots.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { examineService, explainService } from '../../orchestrator/explain/service.ts';
 import { desiredOf } from '../../orchestrator/rollout/readiness.ts';
+import { placedCountOf, slotsWithoutRoom } from '../../orchestrator/rollout/room.ts';
 import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
 import type { Slot } from '../../orchestrator/slots.ts';
+import { mayEnd } from '../../orchestrator/steps.ts';
 import { startChanges } from '../../orchestrator/stops.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import type { Change } from '../../store/changes.ts';
@@ -31,7 +33,7 @@ const WAITING_LABELS: readonly string[] = [
 export interface StackForecast {
   /** False if the forecast ended before the services had converged. */
   readonly isComplete: boolean;
-  /** One for each written service with a task that finds no node. */
+  /** One for each written service with a task that finds no node, unless the service loses no replica by that. */
   readonly problems: readonly StackProblem[];
 }
 
@@ -66,7 +68,8 @@ async function forecastWrites(
   outline: Outline,
   signal: AbortSignal,
 ): Promise<StackForecast> {
-  const unfinished = copy.view().deployments.unfinishedOf(prepared.stack);
+  const start = copy.view();
+  const unfinished = start.deployments.unfinishedOf(prepared.stack);
   const write = ({ id, before, spec, runsJob, staysFinished }: ServiceWrite): Change[] => [
     ...specWriteChanges(id, withoutWaiting(spec), {
       deployment: outline.deployment.number,
@@ -86,7 +89,7 @@ async function forecastWrites(
   const isComplete = await forecast(copy, async () => copy.write(changes), signal, { completesJobs: true });
   return {
     isComplete,
-    problems: await placementProblems(copy.view(), prepared.stack, outline.writes, copy.nowMs),
+    problems: await placementProblems(start, copy.view(), prepared.stack, outline.writes, copy.nowMs),
   };
 }
 
@@ -104,6 +107,7 @@ function withoutWaiting(spec: ServiceSpec): ServiceSpec {
 }
 
 async function placementProblems(
+  before: StoreView,
   after: StoreView,
   stack: string,
   writes: readonly ServiceWrite[],
@@ -114,7 +118,7 @@ async function placementProblems(
   const problems: StackProblem[] = [];
   let usage: CountedNodes | undefined;
   for (const state of states) {
-    const waiting = waitingTaskOf(state);
+    const waiting = waitingTaskOf(state, keepsReplicas(before, state) ? slotsWithoutRoom(state) : []);
     const isTaskless = lacksTasksToJudge(state);
     if (waiting || isTaskless) usage ??= await countedUsage(after);
     const problem =
@@ -151,12 +155,21 @@ interface WaitingTask {
   readonly reason: string;
 }
 
-function waitingTaskOf(state: ServiceState): WaitingTask | undefined {
+/** Whether no fewer replicas have a node than before. A service needs one, unless all of its replicas were waiting already. */
+function keepsReplicas(before: StoreView, after: ServiceState): boolean {
+  const service = before.services.get(after.service.id);
+  const state = service && new ServiceState(before, service);
+  const least = state?.slotKeys.length ? placedCountOf(state) : 1;
+  return placedCountOf(after) >= Math.max(least, mayEnd(after.service.spec) ? 1 : 0);
+}
+
+function waitingTaskOf(state: ServiceState, excused: readonly Slot[]): WaitingTask | undefined {
+  const keys = new Set(excused.map(({ key }) => key));
   for (const slot of state.slotsWhere((tasks) => tasks.some((task) => task.state === TaskState.Pending))) {
     const reason = slot.tasks.find(
       (task) => isActive(task) && task.status.state === TaskState.Pending && !state.isOutdated(task),
     )?.status.error;
-    if (reason !== undefined) return { slot, reason };
+    if (reason !== undefined && !keys.has(slot.key)) return { slot, reason };
   }
   return undefined;
 }

@@ -42,6 +42,7 @@ import { clashWarnings } from './name-clashes.ts';
 import { createdServicesOf, type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { placeLines } from './places.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
+import { roomWarningsOf } from './task-warnings.ts';
 
 type TaskEffects = Pick<
   StackPlanView,
@@ -92,6 +93,7 @@ export async function planStack(
     ...noticeFields([
       ...warnings,
       ...dataNotices(before, outline, isIdle),
+      ...(effects.Problems.length > 0 ? [] : roomWarningsOf(copy.view(), outline.deployment)).map(asWarning),
       ...[...warningsOf(before, outline, nowMs), ...clashWarnings(before, outline), ...broken].map(asWarning),
       ...[
         ...repeatNotes(copy.view(), outline),

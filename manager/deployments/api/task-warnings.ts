@@ -7,6 +7,8 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasCrashedFirstStart, hasStoppedFirstStart, writtenDataOf } from '../../orchestrator/lifecycle.ts';
+import { roomText } from '../../orchestrator/rollout/room.ts';
+import { ServiceState } from '../../orchestrator/service-state.ts';
 import { deploymentsSinceSuccess, servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
@@ -32,7 +34,17 @@ export function taskWarningsOf(view: StoreView, deployment: Deployment): string[
     ];
     return warnings.flatMap((warning) => (warning ? `${entry.name}: ${warning}` : []));
   });
-  return [...ofChanged, ...portsLeftClosed(view, deployment)];
+  const ofRoom = status.result === 'succeeded' ? roomWarningsOf(view, deployment) : [];
+  return [...ofChanged, ...portsLeftClosed(view, deployment), ...ofRoom];
+}
+
+/** Returns a warning for each wanted service with replicas that find no node. */
+export function roomWarningsOf(view: StoreView, { spec }: Deployment): string[] {
+  return spec.services.flatMap(({ name }) => {
+    const service = view.services.byName(name);
+    const text = service && roomText(new ServiceState(view, service));
+    return text ? `${name}: ${text}` : [];
+  });
 }
 
 /** A removed sidecar may have served a port of an unchanged service. A changed sidecar has been held to the ports. */

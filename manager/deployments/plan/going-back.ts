@@ -9,6 +9,7 @@ import { stateOf } from '../../orchestrator/in-scope.ts';
 import { resultOfRun } from '../../orchestrator/jobs.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts';
+import { roomMarkOf } from '../../orchestrator/rollout/room.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import { changesTasks, specToWrite } from '../../orchestrator/wanted-spec.ts';
@@ -181,7 +182,11 @@ export function changesToRestore(
 ): Change[] {
   const { service } = state;
   const spec = specToWrite(service, before);
-  const update = { ...rollbackStatus(input, service, before), ...(message && { message }) };
+  const update = {
+    ...rollbackStatus(input, service, before),
+    ...roomMarkOf(state, spec),
+    ...(message && { message }),
+  };
   const write = (): Change[] =>
     specWriteChanges(service.id, spec, {
       deployment: input.deployment.number,

@@ -11,8 +11,10 @@ import { lostRunOf } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../../orchestrator/jobs.ts';
 import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
+import { placedCountOf } from '../../orchestrator/rollout/room.ts';
 import { isFinishedByRollback, openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
+import { mayEnd } from '../../orchestrator/steps.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import { changesTasks, isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -62,8 +64,9 @@ export class Members {
     // A service that has lost only some tasks must not block a change of the others, such as while a node is down.
     const isIdle = changing.size === 0 && status.changed.every(({ action }) => action === 'restart');
     // Nor must one that is down block a rollback, which would return to the version that the user wants to leave.
-    const isDown = ({ readiness }: Member): boolean =>
-      !readiness?.isUp && (isIdle || (readiness?.ready === 0 && spec.restores === undefined));
+    const isDown = ({ state, readiness }: Member): boolean =>
+      !readiness?.isUp &&
+      (isIdle || (readiness?.ready === 0 && spec.restores === undefined && !(state && lacksRoom(state))));
     // What a failed deployment has left running has yet to be judged, so that the stack gets a good deployment.
     const isUnjudged = ({ state, readiness }: Member): boolean =>
       spec.restores === undefined && Boolean(state && readiness?.isUp && keeperOf(view, state.service));
@@ -172,6 +175,11 @@ export class Members {
     if (state.service.stopped) return true;
     return this.runsJob(member) || (!isJob(wanted.mode) && outdatedSlots(state).length > 0);
   }
+}
+
+/** Whether all replicas of a service wait for a node, which no deployment can change. A step that waits holds up others. */
+function lacksRoom(state: ServiceState): boolean {
+  return state.slotKeys.length > 0 && placedCountOf(state) === 0 && !mayEnd(state.service.spec);
 }
 
 /** Whether the deployment has given a member its wanted spec, or has restarted it. */

@@ -6,6 +6,7 @@ import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { hasFailed } from '#proto/types/verdict.ts';
 import { failedTaskOf, resultOfRun } from '../jobs.ts';
 import { isUnhealthy } from '../lifecycle.ts';
+import { slotsWithoutRoom } from '../rollout/room.ts';
 import { currentVerdictOf } from '../rollout/verdicts.ts';
 import { currentUpdateOf, isPaused, type ServiceState } from '../service-state.ts';
 import { isLost, isUnconfirmed, taskNameOf } from '../slots.ts';
@@ -20,8 +21,8 @@ export const AWAITED: Readonly<Record<Condition, string>> = {
 };
 
 /**
- * Whether a service meets a condition: all its replicas must. For a job one task is enough, except for `completed`. With
- * `anySpec`, tasks that an update has yet to replace count, too.
+ * Whether a service meets a condition: all its replicas must. Except for `completed`, replicas without room do not count, and
+ * for a job one task is enough. With `anySpec`, tasks that an update has yet to replace count, too.
  */
 export function isMet(state: ServiceState, condition: Condition, anySpec: boolean): boolean {
   const { view, service } = state;
@@ -41,8 +42,9 @@ export function isMet(state: ServiceState, condition: Condition, anySpec: boolea
     if (isKnown && isCurrent && meets(task, condition)) met.add(slot);
     else if (!isAskedToStop(task) && !isLost(task, view.nodes)) unmet.add(slot);
   }
-  if (mode.kind === 'global') return met.size > 0 && unmet.isSubsetOf(met);
-  return met.size >= (mode.kind === 'replicated' ? Math.max(1, mode.replicas) : 1);
+  const waiting = new Set(condition === 'completed' ? [] : slotsWithoutRoom(state).map(({ key }) => key));
+  if (mode.kind === 'global') return met.size > 0 && unmet.difference(waiting).isSubsetOf(met);
+  return met.size >= (mode.kind === 'replicated' ? Math.max(1, mode.replicas - waiting.size) : 1);
 }
 
 function meets(task: LazyTask, condition: Condition): boolean {

@@ -8,7 +8,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { RolloutCause, Verdict } from '#proto/types/verdict.ts';
 import { majorOperationOf } from '#proto/types/volumes/rules.ts';
-import { compareAge, endedAtMs, isActive, watchedSinceMs } from '#scheduler/slots.ts';
+import { compareAge, endedAtMs, isActive, slotKeyOf, watchedSinceMs } from '#scheduler/slots.ts';
 import type { ReconcileContext } from '../controller.ts';
 import { endpointWaitOf } from '../endpoints.ts';
 import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
@@ -30,6 +30,7 @@ import { causeOfDelay, causeOfFailure } from './causes.ts';
 import { isMeantToEnd } from './done.ts';
 import { type Limit, limitOf, type RolloutPolicy } from './policies.ts';
 import { desiredOf, readinessOf, refusingTasksOf } from './readiness.ts';
+import { slotsLeftWaiting } from './room.ts';
 
 /* The one answer to "does this version run?". All times are the leader's; of a node's clock, only durations are used. */
 
@@ -106,7 +107,12 @@ function trafficLimitOf(state: ServiceState): Limit | undefined {
 /** Whether a task counts against a rollout. */
 export function isFailure(state: ServiceState, policy: RolloutPolicy, task: Task, nowMs: number): boolean {
   if (!policy.includes(task)) return false;
-  if (isActive(task)) return policy.followsSwarm === true && overdueAtMs(state, task) <= nowMs;
+  if (isActive(task))
+    return (
+      policy.followsSwarm === true &&
+      overdueAtMs(state, task) <= nowMs &&
+      !slotsLeftWaiting(state).has(slotKeyOf(task))
+    );
   if (!endedByItself(task) || isMeantToEnd(state, task)) return false;
   if (!policy.followsSwarm) return !hasSucceeded(state.service, task);
   const { startedAtMs, atMs } = task.status;
@@ -150,7 +156,8 @@ export function lastStartMs({ slots }: ServiceState, untilMs = Number.POSITIVE_I
 
 /** Returns the limits whose miss ends a rollout, however few slots it concerns. */
 function limitsOf(state: ServiceState, policy: RolloutPolicy, nowMs: number): Limit[] {
-  const slots = policy.slots ?? state.slots;
+  const waiting = slotsLeftWaiting(state);
+  const slots = (policy.slots ?? state.slots).filter(({ key }) => !waiting.has(key));
   const hopeless = slots.flatMap((slot) => hopelessTaskOf(state, policy, slot, nowMs) ?? []);
   // A job need not become healthy, and may run as long as it takes.
   const isAwaited = (task: Task): boolean =>

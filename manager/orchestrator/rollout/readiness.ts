@@ -21,6 +21,7 @@ import {
   isUnconfirmed,
   newestOf,
 } from '../slots.ts';
+import { slotsLeftWaiting } from './room.ts';
 
 /** How far the tasks of a service have come with its current spec. */
 export interface Readiness {
@@ -29,7 +30,7 @@ export interface Readiness {
   readonly ready: number;
   /** Like `ready`, plus the slots whose task has started and is not healthy yet. */
   readonly started: number;
-  /** All slots are ready, and no other task gets requests. For a job: its run has completed. */
+  /** All slots are ready or left waiting for a node, and no other task gets requests. For a job: its run has completed. */
   readonly isUp: boolean;
 }
 
@@ -50,8 +51,11 @@ export function readinessOf(state: ServiceState): Readiness {
   const started = states.filter((each) => each !== 'other').length;
   if (isJob(service.spec.mode))
     return { desired, ready, started, isUp: resultOfRun(state, 0) === 'completed' };
+  const left = slotsLeftWaiting(state);
+  const waiting = slots.filter(([task]) => task && left.has(slotKeyOf(task))).length;
   const isLeaving = tasksAwaitingRelease(view, service.id).some((task) => !isLost(task, view.nodes));
-  const isUp = ready === desired && slots.length === desired && !isLeaving && !endpointWaitOf(view, service);
+  const isUp =
+    ready + waiting === desired && slots.length === desired && !isLeaving && !endpointWaitOf(view, service);
   return { desired, ready, started, isUp };
 }
 

@@ -9,6 +9,7 @@ import { endedByItself, hasSucceeded, type Slot, taskNameOf } from '../slots.ts'
 import { isReplaceable } from '../update-progress.ts';
 import { activityOf, endOf } from './causes.ts';
 import { isCurrent, type Readiness } from './readiness.ts';
+import { slotsLeftWaiting } from './room.ts';
 
 /** Returns what a service waits for until it runs its current spec; undefined if it waits for nothing. */
 export function whatIsAwaited(state: ServiceState, { isUp, ready, desired }: Readiness): string | undefined {
@@ -26,7 +27,8 @@ export function whatIsAwaited(state: ServiceState, { isUp, ready, desired }: Rea
 }
 
 function firstOpenTask(state: ServiceState): string | undefined {
-  for (const slot of state.slots) {
+  const waiting = slotsLeftWaiting(state);
+  for (const slot of state.slots.filter(({ key }) => !waiting.has(key))) {
     const described =
       isReplaceable(state, slot) || state.node(slot)?.status.state === 'unknown'
         ? describeOpenTask(state, slot)

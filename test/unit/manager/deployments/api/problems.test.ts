@@ -174,7 +174,6 @@ test('placement: services, global services, jobs and scheduled jobs that no node
   t.deepEqual(await places(lab, { Services }), [
     ...['a', 'b'].map((name) => `${name} deploy.resources.reservations`),
     ...['c', 'd', 'e'].map((name) => `${name} deploy.placement.constraints`),
-    'f deploy.placement.max_replicas_per_node',
     'g deploy.placement.constraints',
   ]);
 });

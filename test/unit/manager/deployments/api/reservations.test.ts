@@ -27,3 +27,17 @@ test('a background service, and one with an anonymous volume, stop first despite
   for (const request of [{ ...stack(2, 16), Background: ['shop_web'] }, withData])
     t.deepEqual((await lab.plan(request)).Interrupted, ['shop_web']);
 });
+
+test('a plan is refused for lack of room only if fewer replicas would run than now', async (t) => {
+  await using lab = await StackLab.open();
+  const replicas = (version: number, mib: number, Replicas: number): DeploymentRequest => ({
+    Services: stack(version, mib).Services!.map((web) => ({ ...web, Mode: { Replicated: { Replicas } } })),
+  });
+  t.is((await lab.problems(replicas(1, 100_000, 3))).length, 1);
+  await lab.deploy(replicas(1, 900, 3));
+  const plan = await lab.plan(replicas(2, 900, 3));
+  t.deepEqual(plan.Problems, []);
+  t.regex(plan.Warnings!.join(), /shop_web: 1 of 3 replicas waits for a node: .*insufficient/);
+  t.is((await lab.problems(replicas(2, 1500, 3))).length, 1);
+  t.deepEqual(await lab.problems(replicas(2, 1500, 1)), []);
+});

@@ -156,12 +156,12 @@ test('an unchanged service that is down is started again, whatever its restart p
   }
 });
 
-test('an unchanged service that lacks some tasks fails only a deployment that changes nothing else', (t) => {
-  const spread = spec('api:1', { replicas: 2, task: { placement: { maxReplicas: 1 } } });
-  const sim = deployed(spread, spec('web:1'));
+test('an unchanged service that finds no node fails only a deployment that changes nothing else', (t) => {
+  const pinned = spec('api:1', { task: { placement: { constraints: ['node.hostname==b'] } } });
+  const sim = deployed(pinned, spec('web:1'));
   sim.nodeState('b', 'down');
-  t.is(sim.deploy([spread, spec('web:2')]), 'succeeded');
-  t.is(sim.deploy([spread, spec('web:2')]), 'rolled-back');
+  t.is(sim.deploy([pinned, spec('web:2')]), 'succeeded');
+  t.is(sim.deploy([pinned, spec('web:2')]), 'rolled-back');
   t.regex(
     sim.progress().summary,
     /shop_api.. did not become ready in time: it cannot start: no suitable node/,
