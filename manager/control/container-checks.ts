@@ -6,6 +6,7 @@ import {
   checkSecurityOption,
   checkShmSize,
   checkSubpath,
+  checkUmask,
   invalidMount,
   splitDeviceRule,
   tmpfsOptionWords,
@@ -19,6 +20,7 @@ export function checkHostSettings(spec: ContainerSpec): void {
   for (const rule of spec.deviceCgroupRules ?? []) splitDeviceRule(rule);
   for (const option of spec.securityOpt ?? []) checkSecurityOption(option);
   checkShmSize(spec.shmSize ?? 0);
+  checkUmask(spec.umask ?? 0);
   if (/^(process|hyperv)$/i.test(spec.isolation ?? ''))
     throw invalid(`ContainerSpec: invalid isolation "${spec.isolation}" on linux: leave it out`);
   const { pidMode = '', ipcMode = '', cgroupnsMode = '' } = spec;

@@ -82,6 +82,7 @@ function normalContainerOf({ registryAuth: _, ...container }: ContainerSpec): Co
       privileges: privileges && withoutEmpty(privileges),
     }),
     image: container.image,
+    ...(container.umask === 0 && { umask: 0 }),
     stopGracePeriodNs: container.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS,
   };
 }

@@ -102,7 +102,7 @@ const redactedContainer = redactor<ContainerSpec>({
   ...{ privileges: 'shown', privileged: 'shown', securityOpt: 'shown', isolation: 'shown' },
   ...{ capabilityAdd: 'shown', capabilityDrop: 'shown', devices: 'shown', deviceCgroupRules: 'shown' },
   ...{ sysctls: 'shown', ulimits: 'shown', oomScoreAdj: 'shown', shmSize: 'shown' },
-  ...{ pidMode: 'shown', ipcMode: 'shown', cgroupnsMode: 'shown' },
+  ...{ pidMode: 'shown', ipcMode: 'shown', cgroupnsMode: 'shown', umask: 'shown' },
 });
 
 export const redactedTaskSpec = redactor<TaskSpec>({

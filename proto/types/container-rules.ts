@@ -44,6 +44,12 @@ export function checkShmSize(bytes: number): void {
   if (bytes < 0) throw invalid('SHM size can not be less than 0');
 }
 
+/** Throws INVALID_ARGUMENT for a umask with other bits than those of permissions. */
+export function checkUmask(umask: number): void {
+  if (!Number.isInteger(umask) || umask < 0 || umask > 0o777)
+    throw invalid(`invalid umask 0${umask.toString(8)}: expected 0000 to 0777`);
+}
+
 /** Returns type, major and minor number and access of a rule such as `c 1:3 rwm` or `a *:* r`. */
 export function splitDeviceRule(rule: string): readonly string[] {
   const match = /^([acb]) (\d+|\*):(\d+|\*) ([rwm]{1,3})$/.exec(rule);

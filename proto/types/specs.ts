@@ -171,6 +171,8 @@ export interface ContainerSpec {
   readonly securityOpt?: readonly string[];
   /** `host` or `private`. */
   readonly cgroupnsMode?: string;
+  /** The mode bits that new files of the container's processes lack. Default: 0o022. */
+  readonly umask?: number;
   readonly secrets?: readonly SecretOrConfigReference[];
   readonly configs?: readonly SecretOrConfigReference[];
   /** Credentials with which nodes pull the image. Not returned by the API. Changing them does not restart tasks. */

@@ -52,7 +52,7 @@ export const HOST_CONFIG: BodyShape = {
   ),
   ...all('number', 'OomScoreAdj', 'ShmSize', 'CpuShares', 'Memory', 'NanoCpus', 'BlkioWeight', 'PidsLimit'),
   ...all('number', 'CpuPeriod', 'CpuQuota', 'CpuRealtimePeriod', 'CpuRealtimeRuntime'),
-  ...all('number', 'MemoryReservation', 'MemorySwap', 'MemorySwappiness'),
+  ...all('number', 'MemoryReservation', 'MemorySwap', 'MemorySwappiness', 'Umask'),
   ...all('strings', 'Binds', 'VolumesFrom', 'Dns', 'DnsOptions', 'DnsSearch', 'ExtraHosts', 'GroupAdd'),
   ...all('strings', 'Links', 'SecurityOpt', 'MaskedPaths', 'ReadonlyPaths', 'DeviceCgroupRules'),
   ...all('words', 'CapAdd', 'CapDrop'),

@@ -91,6 +91,7 @@ export interface HostConfig {
   readonly UTSMode?: string;
   readonly UsernsMode?: string;
   readonly ShmSize?: number;
+  readonly Umask?: number | null;
   readonly Sysctls?: Readonly<Record<string, string>> | null;
   readonly Runtime?: string;
   readonly Isolation?: string;

@@ -4,7 +4,7 @@ import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { HealthConfig } from '#proto/image/health-config.ts';
 import { checkLogOptions } from '#proto/logs/options.ts';
-import { checkSecurityOption, checkShmSize } from '#proto/types/container-rules.ts';
+import { checkSecurityOption, checkShmSize, checkUmask } from '#proto/types/container-rules.ts';
 import { REACH_SETTINGS } from '#proto/types/settings/reach-table.ts';
 import { type EngineDefaults, logConfigOf } from '../defaults.ts';
 import type { ContainerConfig } from '../image/container-config.ts';
@@ -162,6 +162,7 @@ export function checkConfig(config: ContainerConfig, hostConfig: HostConfig, mac
   checkModes(hostConfig);
   const { OomScoreAdj: score = 0, ShmSize: shm = 0 } = hostConfig;
   checkShmSize(shm);
+  checkUmask(hostConfig.Umask ?? 0);
   for (const host of hostConfig.ExtraHosts ?? [])
     if (!/^[^:=]+[:=].+$/.test(host)) throw invalid(`bad format for add-host: "${host}"`);
   if (score < -1000 || score > 1000)

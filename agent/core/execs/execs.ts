@@ -298,7 +298,7 @@ export class Execs {
     return {
       terminal: execConfig.tty ?? false,
       ...(execConfig.tty && height > 0 && width > 0 ? { consoleSize: { height, width } } : {}),
-      user: ociUser(user),
+      user: ociUser(user, hostConfig),
       args: execConfig.cmd,
       env: [...env.values()],
       cwd: execConfig.workingDir || config.WorkingDir || '/',

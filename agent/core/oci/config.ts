@@ -109,7 +109,7 @@ function initProcess(plan: ContainerPlan): OciProcess {
   return {
     terminal: config.Tty ?? false,
     ...(config.Tty && height > 0 && width > 0 ? { consoleSize: { height, width } } : {}),
-    user: ociUser(plan.user),
+    user: ociUser(plan.user, hostConfig),
     args: plan.args,
     env: processEnv(config, plan.hostname, plan.user.home),
     cwd: config.WorkingDir || '/',
@@ -126,8 +126,11 @@ function oomScoreOf({ hostConfig: { OomScoreAdj = 0 }, idMaps }: ContainerPlan):
   return idMaps ? Math.max(0, OomScoreAdj) : OomScoreAdj;
 }
 
-export function ociUser(user: ResolvedUser): OciProcess['user'] {
-  return { uid: user.uid, gid: user.gid, additionalGids: user.additionalGids };
+export function ociUser(
+  { uid, gid, additionalGids }: ResolvedUser,
+  { Umask }: ContainerPlan['hostConfig'],
+): OciProcess['user'] {
+  return { uid, gid, additionalGids, ...(typeof Umask === 'number' && { umask: Umask }) };
 }
 
 /** Only root starts with effective capabilities; other users can gain those in the bounding set. */

@@ -160,6 +160,7 @@ function givenHostConfig(spec: ContainerSpec): HostConfig {
     ...(spec.deviceCgroupRules === undefined ? {} : { DeviceCgroupRules: spec.deviceCgroupRules }),
     ...(spec.oomScoreAdj === undefined ? {} : { OomScoreAdj: spec.oomScoreAdj }),
     ...(spec.shmSize === undefined ? {} : { ShmSize: spec.shmSize }),
+    ...(spec.umask === undefined ? {} : { Umask: spec.umask }),
     ...(spec.pidMode === undefined ? {} : { PidMode: spec.pidMode }),
     ...(spec.ipcMode === undefined ? {} : { IpcMode: spec.ipcMode }),
     ...(spec.cgroupnsMode === undefined ? {} : { CgroupnsMode: spec.cgroupnsMode }),

@@ -11,7 +11,8 @@ interface ComposeMessages {
 
 const LOG_LINE = /^time="[^"]*" level=(\w+) msg=("(?:[^"\\]|\\.)*"|\S*)/;
 const UNSET = /^The "?([^"\s]+)"? variable is not set/;
-const OBSOLETE_VERSION = /`version` is obsolete/;
+/** Compose warns of the keys that only Swarm applies. Shoal applies most of them, and reports the others itself. */
+const NEEDLESS = /`version` is obsolete|\bSwarm\b/;
 
 /** Errors in which Compose quotes a value, which may be a password, each with its replacement. */
 const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
@@ -34,7 +35,7 @@ export function readMessages(stderr: string): ComposeMessages {
   const errors = lines.filter(({ isWarning }) => !isWarning).map(({ text }) => text);
   return {
     unsetVariables: warnings.flatMap((text) => UNSET.exec(text)?.[1] ?? []),
-    warnings: warnings.filter((text) => !UNSET.test(text) && !OBSOLETE_VERSION.test(text)),
+    warnings: warnings.filter((text) => !UNSET.test(text) && !NEEDLESS.test(text)),
     error: QUOTED_VALUES.reduce((text, [quote, rest]) => text.replace(quote, rest), errors.join('\n').trim()),
   };
 }

@@ -10,7 +10,7 @@ import type { ComposeHealthcheck, ComposeHook, ComposeService } from './model.ts
 import { type ServiceContext, withStackLabel } from './project.ts';
 import { withoutRouteLabels } from './route-labels.ts';
 import { readFile } from './secrets-and-configs.ts';
-import { compareText, readBytes, readInteger, readNanoseconds, splitOnce } from './values.ts';
+import { compareText, readBytes, readInteger, readMode, readNanoseconds, splitOnce } from './values.ts';
 
 /** Returns the fields of a ContainerSpec, except for image, mounts, devices, secrets and configs. */
 export function containerOf(context: ServiceContext): Json {
@@ -38,6 +38,7 @@ export function containerOf(context: ServiceContext): Json {
     Ulimits: filled(ulimitsOf(context)),
     OomScoreAdj: readInteger(context, 'oom_score_adj', service.oom_score_adj),
     ShmSize: readBytes(context, 'shm_size', service.shm_size),
+    Umask: readMode(context, 'umask', service.umask),
     ...privilegesOf(context),
   };
 }

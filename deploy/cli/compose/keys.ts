@@ -54,7 +54,7 @@ const SERVICE_KEYS: readonly Row[] = [
   resolved('extends env_file label_file profiles'),
   translated('image command entrypoint working_dir user group_add hostname init tty stdin_open read_only'),
   translated('stop_signal stop_grace_period sysctls cap_add cap_drop privileged cgroup isolation shm_size'),
-  translated('oom_score_adj device_cgroup_rules dns dns_opt dns_search extra_hosts'),
+  translated('oom_score_adj device_cgroup_rules dns dns_opt dns_search extra_hosts umask'),
   translated(
     'environment',
     "Swarm's templates such as `{{.Task.Slot}}` are expanded; other text with `{{` stays as it is",
@@ -142,7 +142,9 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   [SERVICE]: SERVICE_KEYS,
   [`${SERVICE}.build`]: [
     translated('context dockerfile dockerfile_inline args target labels tags platforms additional_contexts'),
-    translated('cache_from cache_to no_cache pull network extra_hosts shm_size ssh privileged entitlements'),
+    translated(
+      'cache_from cache_to no_cache no_cache_filter pull network extra_hosts shm_size ssh privileged entitlements',
+    ),
     translated('isolation provenance sbom', 'only `default` and `false`; other values are refused'),
   ],
   [`${SERVICE}.build.secrets`]: [
@@ -186,7 +188,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     translated('driver options', "a driver that Shoal lacks is warned of, and the node's is used"),
   ],
   [`${SERVICE}.networks.*`]: [
-    translated('aliases driver_opts'),
+    translated('aliases driver_opts use_service_name_alias'),
     broken('ipv4_address ipv6_address link_local_ips', FIXED_ADDRESS),
     warned('mac_address', FIXED_ADDRESS),
     warned('interface_name priority gw_priority', 'the node chooses the interfaces and routes of a task'),

@@ -57,7 +57,7 @@ export interface ComposeService {
   readonly mem_swappiness?: string;
   readonly memswap_limit?: string;
   readonly network_mode?: string;
-  readonly networks?: Named<{ readonly aliases?: Texts; readonly driver_opts?: Named<string> } | null>;
+  readonly networks?: Named<ComposeAttachment | null>;
   readonly oom_score_adj?: string;
   readonly pid?: string;
   readonly pids_limit?: string;
@@ -82,10 +82,17 @@ export interface ComposeService {
   readonly tmpfs?: Texts;
   readonly tty?: boolean;
   readonly ulimits?: Named<string | { readonly soft?: string; readonly hard?: string }>;
+  readonly umask?: string;
   readonly user?: string;
   readonly volumes?: readonly ComposeMount[];
   readonly volumes_from?: Texts;
   readonly working_dir?: string;
+}
+
+interface ComposeAttachment {
+  readonly aliases?: Texts;
+  readonly driver_opts?: Named<string>;
+  readonly use_service_name_alias?: boolean;
 }
 
 export interface ComposeBuild {

@@ -105,8 +105,9 @@ export function attachmentsOf(context: ServiceContext): AttachmentJson[] {
   if (service.network_mode !== undefined) return attachmentsOfMode(context, service.network_mode);
   return networkKeysOf(service)
     .map((key) => {
-      const { aliases = [], driver_opts } = entryOf(service.networks, key) ?? {};
-      return { ...attachmentTo(context, networkNameOf(project, key), aliases), DriverOpts: driver_opts };
+      const { aliases = [], driver_opts, use_service_name_alias } = entryOf(service.networks, key) ?? {};
+      const names = use_service_name_alias === false ? aliases : [...aliases, context.name];
+      return { ...attachmentTo(context, networkNameOf(project, key), names), DriverOpts: driver_opts };
     })
     .sort((a, b) => compareText(a.Target, b.Target));
 }
@@ -126,7 +127,8 @@ export function nameLabelOf(context: ServiceContext): LabelMap {
 
 function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {
   if (sharesNamespace(mode)) return [];
-  if (!mode.includes(':')) return [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
+  if (!mode.includes(':'))
+    return [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [context.name])];
   context.refuse(
     'network_mode',
     `${mode} is no known mode: write service:NAME, container:NAME, host, none, bridge or the name of a network`,
@@ -134,9 +136,8 @@ function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJso
   return [];
 }
 
-function attachmentTo(context: ServiceContext, Target: string, aliases: readonly string[]): AttachmentJson {
+function attachmentTo(context: ServiceContext, Target: string, names: readonly string[]): AttachmentJson {
   if (PREDEFINED.includes(Target)) return { Target };
-  const names = [...aliases, context.name];
   const further = new Set(furtherNamesOf(context).filter((name) => !names.includes(name)));
   return { Target, Aliases: [...names, ...further] };
 }

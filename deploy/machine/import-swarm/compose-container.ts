@@ -16,6 +16,7 @@ const WITHOUT_KEY = [
   'ipcMode',
   'securityOpt',
   'cgroupnsMode',
+  'umask',
 ] as const satisfies readonly (keyof ContainerSpec)[];
 
 const FILE_MODE = 0o444;

@@ -150,6 +150,7 @@ export const CONTAINER = object<ContainerSpec>({
   devices: list(device),
   deviceCgroupRules: unprivileged('none', (rules) => rules.length === 0),
   shmSize: allowed,
+  umask: allowed,
   pidMode: isEmpty,
   ipcMode: modes('none', 'private', 'shareable'),
   securityOpt: list(securityOption),

@@ -31,7 +31,7 @@ const KEPT_SETTINGS = (
 const KEPT_FIELDS = [
   ...(['image', 'registryAuth', 'command', 'args', 'dir', 'user', 'groups', 'init', 'tty'] as const),
   ...(['openStdin', 'readOnly', 'stopSignal', 'healthcheck', 'hosts', 'sysctls', 'ulimits'] as const),
-  ...(['shmSize', 'capabilityDrop', 'secrets', 'configs'] as const),
+  ...(['shmSize', 'umask', 'capabilityDrop', 'secrets', 'configs'] as const),
 ];
 
 /** Docker's defaults, which services add again after `cap_drop: ALL`, and those that databases ask for. */

@@ -200,6 +200,7 @@ export const OWN_SETTINGS = {
   ipcMode: ['IpcMode', textField],
   securityOpt: ['SecurityOpt', textListField],
   cgroupnsMode: ['CgroupnsMode', textField],
+  umask: ['Umask', givenIntegerField],
 } as const;
 
 /**

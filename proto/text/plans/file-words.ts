@@ -27,6 +27,7 @@ const KEYS: readonly (readonly [field: string, key: string])[] = Object.entries(
   PidMode: 'pid',
   IpcMode: 'ipc',
   CgroupnsMode: 'cgroup',
+  Umask: 'umask',
   Privileges: 'security_opt',
   'LogDriver.Name': 'logging.driver',
   LogDriver: 'logging',

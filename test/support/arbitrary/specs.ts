@@ -177,6 +177,7 @@ export const anyContainerSpec = object<specs.ContainerSpec>(
     ipcMode: text,
     securityOpt: texts,
     cgroupnsMode: text,
+    umask: fc.nat(0o777),
     secrets: secretOrConfigReferences,
     configs: secretOrConfigReferences,
     registryAuth,

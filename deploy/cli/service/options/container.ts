@@ -1,6 +1,12 @@
 import type { Json } from '#proto/api/docker.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { parseBytes, parseNanoseconds, parseVariable, parseWhole } from '../../option-values.ts';
+import {
+  parseBytes,
+  parseFileMode,
+  parseNanoseconds,
+  parseVariable,
+  parseWhole,
+} from '../../option-values.ts';
 import {
   CONTAINER,
   collection,
@@ -269,6 +275,7 @@ export const HOST_EDITS: readonly Edit[] = [
     'a rule for access to devices, such as "c 189:* rwm"',
   ),
   own('ShmSize', flag('--shm-size <size>', 'size of /dev/shm', parseBytes)),
+  own('Umask', flag('--umask <mask>', 'umask of the processes, in octal, such as 0027', parseFileMode)),
   own('PidMode', flag('--pid <mode>', 'PID namespace: host', String)),
   own('IpcMode', flag('--ipc <mode>', 'IPC namespace: host, none, private or shareable', String)),
   own('CgroupnsMode', flag('--cgroupns <mode>', 'cgroup namespace: host or private', String)),

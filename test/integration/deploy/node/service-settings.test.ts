@@ -85,11 +85,12 @@ test.serial('settings of containers: a service has them too, and returns them as
   await shoal(
     ...['service', 'create', '--name', 'set', '--shm-size', '8m', '--pid', 'host', '--ipc', 'shareable'],
     ...['--device', `${devices[0]}:/dev/own:rw`, '--security-opt', 'seccomp=unconfined'],
-    ...['--mount', 'type=image,source=box,target=/image,image-subpath=data', '--limit-memory', '64m', 'box'],
+    ...['--mount', 'type=image,source=box,target=/image,image-subpath=data', '--limit-memory', '64m'],
+    ...['--umask', '0027', 'box'],
   );
   const look =
-    'cat /image/file; df -k /dev/shm | tail -n 1 | awk \'{print $2}\'; echo x > /dev/own && grep Seccomp: /proc/self/status | tr -d "\\t"; test $$ -gt 100 && echo host';
-  t.deepEqual(await saidIn('set', look), ['kept\n8192\nSeccomp:0\nhost']);
+    'umask; cat /image/file; df -k /dev/shm | tail -n 1 | awk \'{print $2}\'; echo x > /dev/own && grep Seccomp: /proc/self/status | tr -d "\\t"; test $$ -gt 100 && echo host';
+  t.deepEqual(await saidIn('set', look), ['0027\nkept\n8192\nSeccomp:0\nhost']);
   const [{ Spec }] = JSON.parse(await shoal('service', 'inspect', 'set'));
   t.like(Spec.TaskTemplate.ContainerSpec, { ShmSize: 8 << 20, PidMode: 'host', IpcMode: 'shareable' });
   await docker('service', 'rm', 'set');

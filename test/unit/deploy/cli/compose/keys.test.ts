@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { checkKeys } from '#deploy/cli/compose/check-keys.ts';
+import { readMessages } from '#deploy/cli/compose/compose-messages.ts';
 import { isParent, joinKeys, KEY_RULES, ruleOf } from '#deploy/cli/compose/keys.ts';
 import type { ComposeModel } from '#deploy/cli/compose/model.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
@@ -65,10 +66,17 @@ test('keys: the table has every key of the specification, at every depth', (t) =
   );
 });
 
+/** Keys of a later specification than the one in test/data. */
+const NEWER_KEYS = [
+  'services.*.build.no_cache_filter',
+  'services.*.umask',
+  'services.*.networks.*.use_service_name_alias',
+];
+
 test('keys: the table has only keys of the specification, each once', (t) => {
   const paths = TABLE.map(({ path }) => path);
   t.deepEqual(
-    paths.filter((path) => !SCHEMA_KEYS.includes(path) || isParent(path)),
+    paths.filter((path) => ![...SCHEMA_KEYS, ...NEWER_KEYS].includes(path) || isParent(path)),
     [],
   );
   t.is(new Set(paths).size, paths.length);
@@ -99,4 +107,35 @@ test('keys: extensions are left alone, unless they look like those of Shoal', (t
   const service = { image: 'a', 'x-other': { cpuset: 1 }, 'x-shoal-env': 'A', environment: { cpuset: '1' } };
   const { warnings } = translated({ 'x-anchor': {}, services: { 'x-ray': service } });
   t.deepEqual(placesOf(warnings), ['x-ray x-shoal-env']);
+});
+
+test("keys: Compose's warnings that a key needs Swarm are dropped, and others stay", (t) => {
+  const stderr = [
+    'service "db": deploy.labels are only applied to Swarm services',
+    'service "db": deploy.placement is only honored by the Swarm scheduler',
+    'uid is not supported outside Swarm mode and will be ignored',
+    'volume data: external.name is deprecated',
+  ].map((text) => `time="2027-01-01T00:00:00Z" level=warning msg=${JSON.stringify(text)}`);
+  t.deepEqual(readMessages(stderr.join('\n')).warnings, ['volume data: external.name is deprecated']);
+});
+
+test('keys: umask is read in octal and in decimal form, and 0 is a value', (t) => {
+  const umaskOf = (umask?: string): unknown => translatedService({ umask }).spec.task.container.umask;
+  t.deepEqual(['0027', '23', '0', undefined].map(umaskOf), [0o027, 0o027, 0, undefined]);
+});
+
+test('keys: use_service_name_alias takes the name of the service off one network', (t) => {
+  const { spec, problems } = translatedService({
+    networks: { back: null, front: { aliases: ['shop-web'], use_service_name_alias: false } },
+  });
+  t.deepEqual(problems, []);
+  t.deepEqual(
+    spec.task.networks?.map(({ aliases }) => aliases),
+    [['web'], ['shop-web']],
+  );
+});
+
+test('keys: build.no_cache_filter reaches the build without a warning', (t) => {
+  const { builds, problems, warnings } = translatedService({ build: { no_cache_filter: ['deps'] } });
+  t.deepEqual([builds[0]?.build.no_cache_filter, problems, warnings], [['deps'], [], []]);
 });

@@ -346,6 +346,7 @@ test('service spec: settings that only Shoal has, swap and all mount options are
     IpcMode: 'shareable',
     SecurityOpt: ['seccomp=unconfined'],
     CgroupnsMode: 'host',
+    Umask: 0o027,
   };
   const Resources = { Limits: { MemoryBytes: 1 << 30 }, SwapBytes: 0, MemorySwappiness: 0 };
   const body = { Name: 'a', TaskTemplate: { ContainerSpec, Resources } };
