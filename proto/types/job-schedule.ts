@@ -2,6 +2,9 @@ import type { Service } from './objects.ts';
 import { SERVICE_SETTINGS } from './settings/table.ts';
 import { isJob, type ServiceSpec } from './specs.ts';
 
+/** The schedule of a job that runs only when a user starts it. */
+export const NEVER = 'never';
+
 /** Whether a service is a job that runs at scheduled times, not after each update. */
 export function isScheduled({ mode, labels }: Pick<ServiceSpec, 'mode' | 'labels'>): boolean {
   return isJob(mode) && labels?.[SERVICE_SETTINGS.schedule.label] !== undefined;

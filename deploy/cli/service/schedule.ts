@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { RunView, ScheduleView } from '#proto/api/services.ts';
 import { elapsed } from '#proto/base/duration.ts';
+import { NEVER } from '#proto/types/job-schedule.ts';
 import { clientFor } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 
@@ -24,6 +25,7 @@ export function addSchedule(service: Command): void {
 /** For example `backup runs at 0 3 * * * (Europe/Berlin), next at 2026-03-29 03:00:00`. */
 export function headline({ Name, Schedule, TimeZone, Suspended, Next }: ScheduleView): string {
   const next = Next === undefined ? 'never' : `at ${localTime(Next, TimeZone)}`;
+  if (Schedule === NEVER) return `${Name} runs only when you start it`;
   return `${Name} runs at ${Schedule} (${TimeZone}), ${Suspended ? 'but is suspended' : `next ${next}`}`;
 }
 

@@ -5,8 +5,7 @@ import { jobStates } from '../in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../jobs.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
 import type { ServiceState } from '../service-state.ts';
-import { nextTime } from './next-time.ts';
-import { type ScheduleSettings, scheduleIn } from './settings.ts';
+import { nextRunMs, type ScheduleSettings, scheduleIn } from './settings.ts';
 
 /**
  * Starts and ends the runs of scheduled jobs; `jobController` creates their tasks. The store records the time up to which
@@ -48,14 +47,10 @@ function planService(state: ServiceState, nowMs: number): Plan {
 /**
  * Whether the clock was set back so far that the job should repeat its runs, not pause until the clock reaches `sinceMs`.
  */
-function isTooFarAhead(
-  { sinceMs }: JobSchedule,
-  { cron, timeZone }: ScheduleSettings,
-  nowMs: number,
-): boolean {
+function isTooFarAhead({ sinceMs }: JobSchedule, settings: ScheduleSettings, nowMs: number): boolean {
   let atMs = nowMs;
   for (let count = 0; count <= LEFT_OUT_MAX && atMs <= sinceMs; count++)
-    atMs = nextTime(cron, timeZone, atMs) ?? Number.POSITIVE_INFINITY;
+    atMs = nextRunMs(settings, atMs) ?? Number.POSITIVE_INFINITY;
   return atMs <= sinceMs || sinceMs > nowMs + AHEAD_MS_MAX;
 }
 
@@ -98,11 +93,11 @@ function versionOfNextRun(
 function dueAtMs(
   { service }: ServiceState,
   { sinceMs, forceUpdate }: JobSchedule,
-  { suspended, cron, timeZone }: ScheduleSettings,
+  settings: ScheduleSettings,
   nowMs: number,
 ): number {
   if ((service.spec.task.forceUpdate ?? 0) !== forceUpdate) return nowMs;
-  return (suspended ? undefined : nextTime(cron, timeZone, sinceMs)) ?? Number.POSITIVE_INFINITY;
+  return (settings.suspended ? undefined : nextRunMs(settings, sinceMs)) ?? Number.POSITIVE_INFINITY;
 }
 
 /** Ends the run in progress if its tasks have ended, its deadline has passed, or the next run replaces it. */

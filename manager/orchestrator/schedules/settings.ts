@@ -1,5 +1,5 @@
 import { invalid, messageOf } from '#proto/base/errors.ts';
-import { isScheduled } from '#proto/types/job-schedule.ts';
+import { isScheduled, NEVER } from '#proto/types/job-schedule.ts';
 import type { Cluster, Service } from '#proto/types/objects.ts';
 import { type ServiceSettings, settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
@@ -11,7 +11,8 @@ import { isTimeZone, nextTime } from './next-time.ts';
 /** What the labels of a scheduled job ask for. */
 export interface ScheduleSettings extends Pick<ServiceSettings, 'timeZone' | 'concurrency' | 'suspended'> {
   readonly expression: string;
-  readonly cron: CronExpression;
+  /** Undefined if the job runs only when a user starts it. */
+  readonly cron: CronExpression | undefined;
   readonly deadlineMs: number | undefined;
 }
 
@@ -22,12 +23,17 @@ export function parseSchedule(spec: Pick<ServiceSpec, 'labels'>): ScheduleSettin
   const { label, type } = SERVICE_SETTINGS.timeZone;
   if (!isTimeZone(timeZone)) throw invalid(`invalid label ${label}=${timeZone}: expected ${type.expected}`);
   try {
-    const cron = parseCron(expression);
-    if (nextTime(cron, 'UTC', 0) === undefined) throw invalid('no date matches it');
+    const cron = expression === NEVER ? undefined : parseCron(expression);
+    if (cron && nextTime(cron, 'UTC', 0) === undefined) throw invalid('no date matches it');
     return { expression, cron, timeZone, concurrency, suspended, deadlineMs: runDeadlineMs };
   } catch (error) {
     throw invalid(`invalid label ${SERVICE_SETTINGS.schedule.label}=${expression}: ${messageOf(error)}`);
   }
+}
+
+/** Returns the first scheduled time after `afterMs`, also of a suspended schedule; undefined if there is none. */
+export function nextRunMs({ cron, timeZone }: ScheduleSettings, afterMs: number): number | undefined {
+  return cron && nextTime(cron, timeZone, afterMs);
 }
 
 /** Returns the settings of a scheduled job; undefined for other services, or if an older release has stored invalid labels. */

@@ -2,8 +2,7 @@ import type { RunView, ScheduleView } from '#proto/api/services.ts';
 import { refused } from '#proto/base/errors.ts';
 import type { Cluster, JobRun, Service } from '#proto/types/objects.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
-import { nextTime } from './next-time.ts';
-import { scheduleIn } from './settings.ts';
+import { nextRunMs, scheduleIn } from './settings.ts';
 
 /** Throws FAILED_PRECONDITION if the service has no schedule. */
 export function scheduleView(
@@ -16,8 +15,8 @@ export function scheduleView(
     throw refused(
       `service ${spec.name} has no schedule: jobs get one from the label ${SERVICE_SETTINGS.schedule.label}, such as 0 3 * * *`,
     );
-  const { expression, cron, timeZone, concurrency, suspended } = settings;
-  const nextMs = suspended ? undefined : nextTime(cron, timeZone, Math.max(nowMs, schedule?.sinceMs ?? 0));
+  const { expression, timeZone, concurrency, suspended } = settings;
+  const nextMs = suspended ? undefined : nextRunMs(settings, Math.max(nowMs, schedule?.sinceMs ?? 0));
   return {
     ID: id,
     Name: spec.name,

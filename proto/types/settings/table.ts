@@ -187,7 +187,9 @@ export const SERVICE_SETTINGS = {
   },
   schedule: {
     label: 'shoal.schedule',
-    type: types.plainText('the five fields of crontab(5), such as 0 3 * * *, or a shortcut such as @daily'),
+    type: types.plainText(
+      'the five fields of crontab(5), such as 0 3 * * *, a shortcut such as @daily, or never',
+    ),
     help: 'Makes the job a cron job, which runs at these times instead of after each update.',
     ...SCHEDULE,
   },

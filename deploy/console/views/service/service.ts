@@ -203,7 +203,7 @@ function ScheduledRuns(props: ServiceProps): Content {
     on: ['service', 'task'],
   });
   return loaded(result, ({ Schedule, TimeZone, Suspended, Next, Runs }) => {
-    const next = Suspended ? 'suspended' : html`next ${h(Time, { at: Next })}`;
+    const next = Suspended ? 'suspended' : Next ? html`next ${h(Time, { at: Next })}` : 'started by hand';
     return runsCard(Runs, html`<code>${Schedule}</code> (${TimeZone}) · ${next}`, props);
   });
 }

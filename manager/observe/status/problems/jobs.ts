@@ -2,8 +2,7 @@ import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { endedAtMs, isActive } from '#scheduler/slots.ts';
 import { failedTaskOf } from '../../../orchestrator/jobs.ts';
-import { nextTime } from '../../../orchestrator/schedules/next-time.ts';
-import { scheduleOf } from '../../../orchestrator/schedules/settings.ts';
+import { nextRunMs, scheduleOf } from '../../../orchestrator/schedules/settings.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import { newestOf } from '../../../orchestrator/slots.ts';
 import { serviceSubject, timeText } from './context.ts';
@@ -52,7 +51,7 @@ function delayOf({ service }: ServiceState, nowMs: number): Fault | undefined {
   const run = service.schedule?.runs.at(-1);
   const settings = scheduleOf(service.spec);
   if (run === undefined || run.endedAtMs !== undefined || !settings || settings.suspended) return undefined;
-  const dueMs = nextTime(settings.cron, settings.timeZone, run.startedAtMs);
+  const dueMs = nextRunMs(settings, run.startedAtMs);
   if (dueMs === undefined || nowMs - dueMs < OVERDUE_MS) return undefined;
   const { name } = service.spec;
   return {

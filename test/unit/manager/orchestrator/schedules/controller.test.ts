@@ -330,6 +330,19 @@ test('scheduled job: no run while suspended, and none is made up afterwards', (t
   t.deepEqual(runs(sim, id), ['4 4 completed']);
 });
 
+test('scheduled job: with the schedule never, only a forced update starts a run', (t) => {
+  const sim = cluster('a');
+  const id = job(sim, { 'shoal.schedule': 'never' });
+  sim.advance(48 * HOUR_MS);
+  job(sim, { 'shoal.schedule': 'never', changed: 'true' });
+  sim.settle();
+  t.deepEqual(sim.tasks(id), []);
+  const { spec } = sim.get(id);
+  sim.service('backup', { ...spec, task: { ...spec.task, forceUpdate: 1 } });
+  sim.advance(48 * HOUR_MS);
+  t.deepEqual(runs(sim, id), ['48 48 completed']);
+});
+
 test('scheduled job: keeps the last 20 runs, and revisions only of tasks', (t) => {
   const sim = cluster('a');
   const id = job(sim);
