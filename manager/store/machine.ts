@@ -232,6 +232,7 @@ function hashed(table: TableName, row: object): object {
     return {
       ...row,
       sharedLabels: undefined,
+      files: undefined,
       lastPause: undefined,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
       losses: undefined,
@@ -264,7 +265,8 @@ function hashed(table: TableName, row: object): object {
       wasStopped: undefined,
       holdsFiles: undefined,
     }));
-    return { ...row, status: { ...status, changed, movedPorts: undefined, writesFiles: undefined } };
+    const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };
+    return { ...row, status: { ...status, changed, movedPorts: undefined, ...ofFiles } };
   }
   return table === 'revision' ? { ...row, author: undefined, verdict: undefined } : row;
 }

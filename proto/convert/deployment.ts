@@ -99,6 +99,14 @@ const failure = messageConverter<types.DeploymentFailure, wire.DeploymentFailure
   logLines: optional(optionalTextList),
 });
 
+const directoryVersions = optionalList(
+  messageConverter<types.DirectoryVersion, wire.DirectoryVersion>('version of a directory', {
+    volume: text,
+    subpath: text,
+    image: text,
+  }),
+);
+
 export const deploymentStatus = messageConverter<types.DeploymentStatus, wire.DeploymentStatus>(
   'deployment status',
   {
@@ -112,6 +120,8 @@ export const deploymentStatus = messageConverter<types.DeploymentStatus, wire.De
     failure: optional(failure),
     movedPorts: optional(optionalTextList),
     writesFiles: optional(flag),
+    files: optional(directoryVersions),
+    filesBefore: optional(directoryVersions),
     existing: optional(optionalTextList),
     goingBackError: optional(text),
   },

@@ -286,6 +286,13 @@ const assignedOperation = messageConverter<Flat & assigned.OperationImages, wire
   { ...OPERATION_FIELDS, images: list(taskImage) },
 );
 
+const files = messageConverter<types.VolumeFiles, wire.VolumeFiles>('files of a volume', {
+  subpath: text,
+  image: text,
+  isPending: optional(flag),
+  isRestored: optional(flag),
+});
+
 export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   ...VOLUME_FIELDS,
   copies: list(copy),
@@ -296,6 +303,7 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   lastPause: optional(lastPause),
   wasRemoved: optional(flag),
   createdBy: optional(text),
+  files: optional(optionalList(files)),
   sharedLabels: optional(textMap),
 });
 

@@ -109,8 +109,19 @@ export interface DeploymentStatus {
   readonly movedPorts?: readonly string[];
   /** It waits for nodes to write the files of the project's directories. Stays after its end only if they could not. */
   readonly writesFiles?: boolean;
+  /** The versions that the stack's directories have since its last step, in the order of `Volume.files`. */
+  readonly files?: readonly DirectoryVersion[];
+  /** The versions to go back to. Dropped when the deployment has ended. */
+  readonly filesBefore?: readonly DirectoryVersion[];
   /** Why the stack is not as it was before. With it, the result is `failed`. */
   readonly goingBackError?: string;
+}
+
+/** The image with a project's files for one path of a volume. */
+export interface DirectoryVersion {
+  readonly volume: string;
+  readonly subpath: string;
+  readonly image: string;
 }
 
 export interface ChangedService {

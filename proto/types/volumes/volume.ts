@@ -35,6 +35,18 @@ export interface Volume extends Stored {
   readonly wasRemoved?: boolean;
   /** The stack that declared the volume when no node had it. Only the removal of that stack deletes it. */
   readonly createdBy?: string;
+  /** The versions of a project's directory, one for each mounted path. Where paths overlap, the later entry counts. */
+  readonly files?: readonly VolumeFiles[];
+}
+
+/** The version of a project's files at one path of a volume. Every task that mounts the path gets it, whatever its spec names. */
+export interface VolumeFiles {
+  readonly subpath: string;
+  readonly image: string;
+  /** The nodes have not confirmed that they have written it. */
+  readonly isPending?: boolean;
+  /** A rollback has set it, so nodes also delete the files that later versions have added. */
+  readonly isRestored?: boolean;
 }
 
 /** A copy of the data on another node, as a loss of power would have left it. */

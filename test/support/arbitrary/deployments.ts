@@ -65,6 +65,11 @@ const failedTask = object<FailedTask>(
   { node: text, exitCode: anyInteger },
 );
 
+const directoryVersions = fc.array(
+  object<types.DirectoryVersion>({ volume: text, subpath: text, image: text }, {}),
+  { maxLength: 1 },
+);
+
 export const anyDeploymentStatus = object<types.DeploymentStatus>(
   { stage, stageSinceMs: fc.nat(), changed: fc.array(changedService, { maxLength: 1 }) },
   {
@@ -79,6 +84,8 @@ export const anyDeploymentStatus = object<types.DeploymentStatus>(
     existing: texts,
     movedPorts: texts,
     writesFiles: flag,
+    files: directoryVersions,
+    filesBefore: directoryVersions,
     goingBackError: text,
   },
 );

@@ -149,6 +149,9 @@ export const anyVolume = object<types.Volume>(
     losses,
     wasRemoved: flag,
     createdBy: text,
+    files: shortList(
+      object<types.VolumeFiles>({ subpath: text, image: text }, { isPending: flag, isRestored: flag }),
+    ),
     sharedLabels: textMap,
   },
 );
