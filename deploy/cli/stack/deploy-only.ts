@@ -36,7 +36,7 @@ export async function withChosenServices(run: Run): Promise<Run> {
   const { problems, notices } = judgeDependencies(dependencies, {
     stack: loaded.name,
     deployed,
-    stopped: deployed.filter((name) => loaded.running.services.get(name)?.isStopped),
+
     outdated,
     unfinished,
     skipsJobs: opts.deps === false,

@@ -68,7 +68,6 @@ export function dependenciesOf({ Services }: StackJson, names: readonly string[]
 interface Facts {
   readonly stack: string;
   readonly deployed: readonly string[];
-  readonly stopped: readonly string[];
   /** The services that a whole deployment would build, change or run. */
   readonly outdated: readonly string[];
   /** The services that other deployments have yet to finish. */
@@ -77,10 +76,10 @@ interface Facts {
   readonly skipsJobs: boolean;
 }
 
-/** Refuses missing and stopped dependencies, and jobs that are due: new code must not meet an old schema unless the user says so. */
+/** Refuses missing dependencies, and jobs that are due: new code must not meet an old schema unless the user says so. */
 export function judgeDependencies(
   dependencies: readonly Dependency[],
-  { stack, deployed, stopped, outdated, unfinished, skipsJobs }: Facts,
+  { stack, deployed, outdated, unfinished, skipsJobs }: Facts,
 ): { problems: StackProblem[]; notices: StackWarning[] } {
   const [problems, notices]: [StackProblem[], StackWarning[]] = [[], []];
   for (const { name, mustComplete } of dependencies) {
@@ -88,8 +87,6 @@ export function judgeDependencies(
     const refuse = (text: string): unknown =>
       problems.push({ Key: '--only', Message: `the dependency ${short} ${text}` });
     if (!deployed.includes(name)) refuse(`is not deployed: add --only ${short}`);
-    else if (stopped.includes(name) && !mustComplete)
-      refuse(`is stopped: run "shoal start ${short}", or add --only ${short}`);
     else if (unfinished.includes(name) && mustComplete && !skipsJobs)
       refuse(
         `has yet to complete in another deployment, and may fail: run "shoal stack wait ${stack}" first, or add --only ${short}`,

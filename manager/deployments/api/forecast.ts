@@ -15,7 +15,6 @@ import { placedCountOf, slotsWithoutRoom } from '../../orchestrator/rollout/room
 import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
 import type { Slot } from '../../orchestrator/slots.ts';
 import { mayEnd } from '../../orchestrator/steps.ts';
-import { startChanges } from '../../orchestrator/stops.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
@@ -84,7 +83,6 @@ async function forecastWrites(
     ...prepared.changes,
     ...outline.removed.map(removalOf),
     ...outline.writes.flatMap(write),
-    ...outline.writes.flatMap(({ before }) => (before ? startChanges(before) : [])),
   ];
   const isComplete = await forecast(copy, async () => copy.write(changes), signal, { completesJobs: true });
   return {
@@ -113,7 +111,7 @@ async function placementProblems(
   writes: readonly ServiceWrite[],
   nowMs: number,
 ): Promise<StackProblem[]> {
-  const services = writes.flatMap(({ id }) => after.services.get(id) ?? []);
+  const services = writes.flatMap(({ id }) => after.services.get(id) ?? []).filter(({ stopped }) => !stopped);
   const states = services.map((service) => new ServiceState(after, service));
   const problems: StackProblem[] = [];
   let usage: CountedNodes | undefined;

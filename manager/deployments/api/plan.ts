@@ -21,7 +21,6 @@ import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/group.ts';
 import { settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
 import { lacksBackup, unsavedHostFolders } from '../../orchestrator/volumes/recovery.ts';
-import { lossesOfStart } from '../../orchestrator/volumes/stopped-users.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
@@ -42,6 +41,7 @@ import { clashWarnings } from './name-clashes.ts';
 import { createdServicesOf, type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { placeLines } from './places.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
+import { stopProblems, stoppedNamesOf } from './stops.ts';
 import { roomWarningsOf } from './task-warnings.ts';
 
 type TaskEffects = Pick<
@@ -73,6 +73,7 @@ export async function planStack(
       : [];
   const Routes = routePlans(before, prepared);
   const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
+  const Stopped = stoppedNamesOf(before, outline.deployment);
   const Places = placeLines(before, prepared, outline);
   return {
     Stack: stack,
@@ -81,6 +82,7 @@ export async function planStack(
     Problems: [
       ...problems.map(withoutCredentials),
       ...(isIdle ? [] : releaseProblems(before, outline, nowMs)),
+      ...stopProblems(before, outline),
       ...effects.Problems,
     ],
     Fields,
@@ -98,6 +100,9 @@ export async function planStack(
       ...[
         ...repeatNotes(copy.view(), outline),
         ...unwritten,
+        ...Stopped.map(
+          (name) => `service ${name} stays stopped until "shoal start ${shortName(stack, name)}"`,
+        ),
         ...waitsOf(before, outline),
         ...stepNotes(before, outline, nowMs),
       ].map(asNote),
@@ -256,14 +261,9 @@ function repeatNotes(after: StoreView, outline: Outline): string[] {
   ];
 }
 
-function waitsOf(view: StoreView, { deployment, down, writes }: Outline): string[] {
-  const stopped = writes.filter(({ before }) => before?.stopped).map(({ spec }) => spec.name);
-  const ofDown = [...down, ...stopped].map((name) => {
+function waitsOf(view: StoreView, { deployment, down }: Outline): string[] {
+  const ofDown = down.map((name) => {
     const service = view.services.byName(name);
-    if (service?.stopped)
-      return [`service ${name} is stopped: the deployment starts it`, ...lossesOfStart(view, service)].join(
-        '; ',
-      );
     const keeper = service && keeperOf(view, service);
     return keeper
       ? `service ${name} stays as deployment ${keeper.number} has left it: this one waits until it is ready`

@@ -26,11 +26,6 @@ export function taskWarningsOf(view: StoreView, deployment: Deployment): string[
       service && status.result === 'succeeded' && memoryWarning(view, service, deployment),
       service && firstStartWarning(view, service, attempts, cut !== undefined),
       cut,
-      entry.wasStopped &&
-        status.result !== 'succeeded' &&
-        service &&
-        !service.stopped &&
-        `it was stopped, and the deployment has started it: "shoal stop ${entry.name}" stops it again`,
     ];
     return warnings.flatMap((warning) => (warning ? `${entry.name}: ${warning}` : []));
   });

@@ -15,12 +15,10 @@ import { isStackVacant } from '../removal/objects.ts';
 type Wanted = Pick<Deployment, 'stack' | 'spec'>;
 
 export function baselineOf(view: StoreView, stack: string, nowMs: number): StackBaseline {
-  const Started = servicesOfStack(view, stack).flatMap(({ spec, stopped }) => (stopped ? [] : spec.name));
   return {
     Version: view.version,
     StartedAt: Math.floor(nowMs),
     Exists: !isStackVacant(view, stack),
-    Started,
   };
 }
 
@@ -38,22 +36,10 @@ export function overtakenProblems(view: StoreView, wanted: Wanted, baseline?: St
   const later =
     recent.findLast((row) => !isUndone(row) && startedAfter(row, baseline) && contradict(row.spec, spec)) ??
     directUpdates(view, wanted, baseline).at(-1);
-  if (later === undefined) return laterStops(view, spec, baseline);
+  if (later === undefined) return [];
   const which = `deployment ${later.number}${later.author ? ` by ${later.author}` : ''}`;
   const Message = `${which} started after this command, which would undo it: see "shoal stack history ${stack}", update your files, and deploy again`;
   return [{ Message }];
-}
-
-function laterStops(
-  view: StoreView,
-  { services }: DeploymentSpec,
-  { Started }: StackBaseline,
-): StackProblem[] {
-  return services
-    .filter(({ name }) => view.services.byName(name)?.stopped && Started?.includes(name))
-    .map(({ name }) => ({
-      Message: `service ${name} was stopped since this command started: to deploy and start it, run the command again`,
-    }));
 }
 
 function isUndone({ status: { result, stage } }: Deployment): boolean {

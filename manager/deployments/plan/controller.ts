@@ -106,7 +106,7 @@ function planOf(
 function replace(replaced: readonly Deployment[], successor: Deployment, nowMs: number): Plan {
   const changed = replaced
     .flatMap(({ status }) => status.changed)
-    .filter(({ action, isLeft, wasStopped }) => (action !== 'restart' || wasStopped) && !isLeft)
+    .filter(({ action, isLeft }) => action !== 'restart' && !isLeft)
     .map((entry) => ({ ...entry, isPending: true }));
   const { backedUpAtMs, movedPorts } = replaced[0]?.status ?? {};
   return indivisible([

@@ -30,7 +30,6 @@ import { peerAheadOf } from './peers.ts';
 import { replacesSidecar } from './sidecars.ts';
 import { busyUntilMs, newService } from './spared.ts';
 import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
-import { earlyStopOf } from './stopped.ts';
 import type { Cause } from './verdicts.ts';
 
 /*
@@ -105,7 +104,7 @@ export function restoreService(input: StepInput, given: ChangedService, surround
   const interference = interferenceWith(view, deployment, entry);
   if (interference === 'changed' || (interference === 'removed' && before !== undefined))
     return left(entry, interferenceMessage(name, interference));
-  if (before === undefined) return { entry, changes: earlyStopOf(input, entry) };
+  if (before === undefined) return { entry };
   const isTaken = action === 'remove' && view.services.byName(name) !== undefined;
   const refusal = isTaken
     ? 'another request has created it again'
@@ -154,11 +153,7 @@ function restorePresent(
     !hasCrashed &&
     readinessOf(state).isUp &&
     changesTasks(service, before);
-  const changes = [
-    ...removalsOfLaterRuns(input, entry),
-    ...changesToRestore(input, state, before),
-    ...earlyStopOf(input, entry),
-  ];
+  const changes = [...removalsOfLaterRuns(input, entry), ...changesToRestore(input, state, before)];
   return { entry: { ...markedIfCutShort(input, entry, service), ...(hasRun && { hasRun }) }, changes };
 }
 

@@ -138,6 +138,8 @@ function check(input: StepInput, members: Members, member: WrittenMember): Check
   }
   if (interference === 'rolled-back') return { cause: causeOfStoppedUpdate(state) };
   const { service } = state;
+  // Its update is judged when it starts.
+  if (service.stopped) return { changes: [] };
   const { verdict, dueAtMs } = judgeRollout(state, policyOf(input, members, member, state), input);
   // A restart has written no spec, so it says nothing about one.
   const changes = verdict && entry.action !== 'restart' ? [verdictChange(service, verdict)] : [];

@@ -14,7 +14,7 @@ import { type Readiness, readinessOf } from '../../orchestrator/rollout/readines
 import { placedCountOf } from '../../orchestrator/rollout/room.ts';
 import { isFinishedByRollback, openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
-import { mayEnd } from '../../orchestrator/steps.ts';
+import { mayEnd, withPrerequisites } from '../../orchestrator/steps.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import { changesTasks, isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -66,6 +66,7 @@ export class Members {
     // Nor must one that is down block a rollback, which would return to the version that the user wants to leave.
     const isDown = ({ state, readiness }: Member): boolean =>
       !readiness?.isUp &&
+      !(state && needsStopped(state)) &&
       (isIdle || (readiness?.ready === 0 && spec.restores === undefined && !(state && lacksRoom(state))));
     // What a failed deployment has left running has yet to be judged, so that the stack gets a good deployment.
     const isUnjudged = ({ state, readiness }: Member): boolean =>
@@ -84,7 +85,7 @@ export class Members {
 
   /** Whether the deployment starts a run when it writes a member. */
   runsJob({ wanted, state }: Member): boolean {
-    if (isScheduled(wanted) || this.#spec.restores !== undefined) return false;
+    if (isScheduled(wanted) || this.#spec.restores !== undefined || state?.service.stopped) return false;
     if (state && lostRunOf(state) && !changesTasks(state.service, wanted)) return true;
     if (!isJob(wanted.mode)) return false;
     if (state === undefined || settingsOf(wanted).deployRun === 'always') return true;
@@ -104,16 +105,8 @@ export class Members {
   }
 
   /** Returns the members that a member depends on. Other services are left to the label `shoal.depends-on` itself. */
-  prerequisitesOf(member: Member): Prerequisite[] {
-    if (this.#spec.restores === undefined) return this.#declaredBy(member);
-    // A rollback waits for no dependencies, but a stopped service would crash without them, also those behind a job.
-    if (!member.state?.service.stopped) return [];
-    const reached = new Set([member]);
-    for (const each of reached) for (const next of this.#declaredBy(each)) reached.add(next.member);
-    return [...reached].flatMap((each) => this.#declaredBy(each));
-  }
-
-  #declaredBy({ wanted }: Member): Prerequisite[] {
+  prerequisitesOf({ wanted }: Member): Prerequisite[] {
+    if (this.#spec.restores !== undefined) return [];
     return (settingsOf(wanted).dependsOn ?? []).flatMap(({ fullNames, condition }) => {
       const member = findByNames(this, fullNames);
       return member === undefined ? [] : [{ member, condition }];
@@ -158,6 +151,7 @@ export class Members {
     const { state, readiness } = member;
     // An unchanged service passes on what it depends on itself.
     if (!isWritten(member)) return !this.isUnwritten(member) && this.#awaitedDependency(member) === undefined;
+    if (state?.service.stopped) return true;
     if (state === undefined || readiness === undefined || openCanaryOf(state.service)) return false;
     if (isJob(state.service.spec.mode))
       return readiness.isUp || (condition !== 'completed' && readiness.started > 0);
@@ -172,9 +166,14 @@ export class Members {
   #needsChange(member: Member): boolean {
     const { state, wanted, entry } = member;
     if (state === undefined || entry !== undefined || !isUnchanged(state.service, wanted)) return true;
-    if (state.service.stopped) return true;
+    if (state.service.stopped) return false;
     return this.runsJob(member) || (!isJob(wanted.mode) && outdatedSlots(state).length > 0);
   }
+}
+
+/** Whether a stop may be why a service is down. */
+function needsStopped({ view, service }: ServiceState): boolean {
+  return [...withPrerequisites(view, [service])].some(({ stopped }) => stopped);
 }
 
 /** Whether all replicas of a service wait for a node, which no deployment can change. A step that waits holds up others. */

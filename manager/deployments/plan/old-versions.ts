@@ -31,7 +31,6 @@ import { markedIfCutShort, stayingServices } from './new-data.ts';
 import { restartsOf } from './restarts.ts';
 import { busyUntilMs, newService } from './spared.ts';
 import { finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
-import { stopBefore } from './stopped.ts';
 import { causeOfStoppedUpdate } from './verdicts.ts';
 
 /*
@@ -55,10 +54,10 @@ export function awaitOldVersions(given: StepInput): Step {
   const untilMs = [logsDueAtMs(input), isBack ? stoppingUntilMs(input) : 0].find((ms) => ms > input.nowMs);
   if (untilMs !== undefined) return { ...step, requeueAtMs: Math.min(untilMs, step.requeueAtMs ?? untilMs) };
   if (outcomes.some(({ dueAtMs }) => dueAtMs !== undefined)) return step;
-  return finishGoingBack(withStatus(input, step.status), staying);
+  return finishGoingBack(withStatus(input, step.status));
 }
 
-function finishGoingBack(input: StepInput, staying: ReadonlySet<string>): Step {
+function finishGoingBack(input: StepInput): Step {
   const { status } = input.deployment;
   const files = awaitFileWrites(input);
   if ('status' in files) return files;
@@ -67,7 +66,7 @@ function finishGoingBack(input: StepInput, staying: ReadonlySet<string>): Step {
   const result = goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
   const end = finish(settled, result);
   const unwritten = files.error !== undefined && { writesFiles: true };
-  return stopBefore({ ...end, status: { ...end.status, ...unwritten } }, settled, staying);
+  return { ...end, status: { ...end.status, ...unwritten } };
 }
 
 /** Returns the names of the services on which new ones depend that are left to finish. */

@@ -20,18 +20,18 @@ interface AwaitedPeer {
   readonly isGivenUp: boolean;
 }
 
-/** Returns the peer that must be healthy before a service gets its old spec. Peers that were started together go back together. */
+/** Returns the peer that must be healthy before a service gets its old spec. */
 export function peerAheadOf(
   view: StoreView,
   { status: { changed } }: Deployment,
-  { name, serviceId, before, wasStopped }: ChangedService,
+  { name, serviceId, before }: ChangedService,
 ): AwaitedPeer | undefined {
   const own = presentService(view, serviceId);
-  if (!own || !before || wasStopped || !changesTasks(own, before)) return undefined;
+  if (!own || !before || !changesTasks(own, before)) return undefined;
   const turn = changed.findIndex((entry) => entry.name === name);
   const ahead = changed.flatMap((other, index) => {
     const service = presentService(view, other.serviceId);
-    if (!service || !other.before || other.wasStopped || !arePeers(before, other.before)) return [];
+    if (!service || !other.before || !arePeers(before, other.before)) return [];
     const goesFirst = index < turn && !other.isLeft && changesTasks(service, other.before);
     const isGivenUp = other.isLeft === true && !(other.isKept && other.hasRun);
     return goesFirst || !readinessOf(stateOf(view, service)).isUp ? { service, isGivenUp } : [];

@@ -104,6 +104,7 @@ function progressOfMember(
     name: wanted.name,
     ...(hasSpec && readiness ? countsOf(readiness) : notReady(wanted, member)),
   };
+  if (state?.service.stopped) return { ...counts, step: entry ? 'done' : 'unchanged', detail: 'stopped' };
   if (isUndone(deployment) && entry !== undefined) return progressBack(view, deployment, entry);
   if (failure?.service === wanted.name) return { ...counts, step: 'failed' };
   if (result === 'replaced' && entry) return { ...counts, step: 'replaced' };

@@ -13,7 +13,7 @@ import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { settleObjects } from './objects.ts';
 
-/** A deployment ends without the tasks of a removed or stopped service if they take longer to stop. */
+/** A deployment ends without the tasks of a removed service if they take longer to stop. */
 export const STOP_WAIT_MS_MAX = 120_000;
 
 /** Everything from which the next step of a deployment is decided. */
@@ -74,12 +74,12 @@ export function removal(id: ServiceId): Change {
   return { kind: 'delete', table: 'service', id };
 }
 
-/** Returns until when the deployment waits for tasks of the services that it has removed or stopped again; 0 if none still runs. */
+/** Returns until when the deployment waits for tasks of the services that it has removed; 0 if none still runs. */
 export function stoppingUntilMs({ view, deployment }: StepInput): number {
   const stopping = deployment.status.changed.filter(({ serviceId, isLeft }) => {
-    const { pendingDelete, stopped, asleep } = view.services.get(serviceId) ?? {};
     return (
-      ((pendingDelete && !isLeft) || (stopped && asleep)) &&
+      !isLeft &&
+      view.services.get(serviceId)?.pendingDelete &&
       view.tasks.lazyByService(serviceId).some((task) => !isOver(task) && !isLost(task, view.nodes))
     );
   });

@@ -9,7 +9,6 @@ import { stateOf } from '../../orchestrator/in-scope.ts';
 import { readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { leavingServices, servicesOfStack } from '../../orchestrator/stacks.ts';
-import { startChanges } from '../../orchestrator/stops.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import { resumeChanges, specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import { stableVersionOf } from '../../orchestrator/updates/stable-revision.ts';
@@ -125,7 +124,6 @@ function writeMember(input: StepInput, members: Members, member: Member): Write 
       atMs: nowMs,
       ...(before && { before }),
       ...compared,
-      ...(state && stopMarkOf(input, state.service)),
       ...(stopsTasks && cutMarkOf(input, state.service)),
     },
     changes: [
@@ -138,7 +136,7 @@ function writeMember(input: StepInput, members: Members, member: Member): Write 
             withoutRun: !runs,
             staysFinished,
           })),
-      ...(state === undefined ? [] : [...resumeChanges(state), ...startChanges(state.service)]),
+      ...(state === undefined ? [] : resumeChanges(state)),
       ...(state && runs && !isJob(spec.mode) ? newTasksOf(state) : []),
       ...(state ? stepChangesOf(state, spec, staysFinished) : []),
     ],
@@ -203,13 +201,6 @@ function entryOf(input: StepInput, service: Service, action: 'update' | 'remove'
     action,
     atMs: input.nowMs,
     ...(before && { before }),
-    ...stopMarkOf(input, service),
     ...(action === 'remove' && cutMarkOf(input, service)),
   };
-}
-
-/** A deployment that this one has replaced may have started the service already. */
-function stopMarkOf({ deployment }: StepInput, { id, stopped }: Service): Pick<ChangedService, 'wasStopped'> {
-  const earlier = deployment.status.changed.find(({ serviceId }) => serviceId === id);
-  return stopped || earlier?.wasStopped ? { wasStopped: true } : {};
 }

@@ -75,7 +75,6 @@ export interface StackState {
 
 interface RunningService {
   readonly isJob: boolean;
-  readonly isStopped?: boolean | undefined;
   readonly mounts: readonly MountJson[];
   readonly configTargets: readonly string[];
   readonly references?: Readonly<Record<'secrets' | 'configs', readonly FileReferenceJson[]>>;

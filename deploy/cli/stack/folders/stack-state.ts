@@ -20,7 +20,7 @@ export async function stackStateOf(
   ]);
   return {
     services: new Map(
-      services.map(({ Spec: { Name, Mode, TaskTemplate }, Stopped: isStopped }) => {
+      services.map(({ Spec: { Name, Mode, TaskTemplate } }) => {
         const {
           Mounts: mounts = [],
           Configs: configs = [],
@@ -28,7 +28,7 @@ export async function stackStateOf(
         } = TaskTemplate.ContainerSpec ?? {};
         const isJob = 'ReplicatedJob' in Mode || 'GlobalJob' in Mode;
         const configTargets = configs.flatMap(({ File }) => File?.Name ?? []);
-        return [Name, { isJob, isStopped, mounts, configTargets, references: { secrets, configs } }];
+        return [Name, { isJob, mounts, configTargets, references: { secrets, configs } }];
       }),
     ),
     volumes: new Map(

@@ -102,15 +102,13 @@ test('an update of a stopped service takes effect at its start', async (t) => {
   t.deepEqual([shop.running('web'), shop.result], [['web:2'], 'succeeded']);
 });
 
-test('deployments and rollbacks start a stopped service', async (t) => {
+test('a rollback of a stopped service takes effect at its start', async (t) => {
   const shop = new Shop({});
-  for (const image of ['web:1', 'web:2']) {
-    await shop.send('stop');
-    shop.shoalDeploy(image);
-    t.deepEqual(shop.running('web'), [image]);
-  }
+  shop.shoalDeploy('web:2');
   await shop.send('stop');
   await shop.rollBack();
+  t.deepEqual(shop.running('web'), []);
+  await shop.send('start');
   t.deepEqual(shop.running('web'), ['web:1']);
 });
 

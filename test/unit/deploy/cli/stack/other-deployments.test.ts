@@ -27,7 +27,7 @@ for (const [Step, skipsJobs, isRefused] of [
     const name = 'shop_migrate';
     const { stack } = scriptedDaemon([[FIRST, SECOND], { Services: [{ Name: name, Step }] }]);
     const unfinished = await unfinishedServices(stack);
-    const facts = { stack: 'shop', deployed: [name], stopped: [], outdated: [], unfinished, skipsJobs };
+    const facts = { stack: 'shop', deployed: [name], outdated: [], unfinished, skipsJobs };
     t.is(judgeDependencies([{ name, mustComplete: true }], facts).problems.length > 0, isRefused);
   });
 

@@ -153,3 +153,21 @@ test('rollback: never brings back a value from before a rotation, also if the fi
   t.like(shop.state, { version: '1', key: 'fresh' });
   t.true(shop.lab.contents('secret').includes('shop_key=fresh'));
 });
+
+test('a plan names the stopped services, and is refused if a job or a new service needs one', async (t) => {
+  await using lab = await StackLab.open();
+  const needsDb = (name: string, version: number, more = {}) =>
+    service(name, { container: { Env: [`V=${version}`] }, Labels: { 'shoal.depends-on': 'db' }, ...more });
+  const job = (version: number) => needsDb('migrate', version, { Mode: { ReplicatedJob: {} } });
+  await lab.deploy({ Services: [service('db'), job(1), needsDb('web', 1)] });
+  lab.store.write([{ kind: 'setStopped', serviceId: lab.view.services.byName('shop_db')!.id, on: true }]);
+  await lab.settle();
+  const plan = await lab.plan({ Services: [service('db'), job(1), needsDb('web', 2)] });
+  t.deepEqual(plan.Problems, []);
+  t.true(plan.Warnings?.includes('service shop_db stays stopped until "shoal start db"'));
+  const { Problems } = await lab.plan({
+    Services: [service('db'), job(2), needsDb('web', 2), needsDb('new', 1)],
+  });
+  const Message = 'it needs db, which is stopped: run "shoal start db" first';
+  t.like(Problems, [{ Service: 'migrate', Message }, { Service: 'new', Message }, undefined]);
+});

@@ -81,15 +81,6 @@ test('overtaken: by a direct update of a container, but not by scaling', async (
   t.regex(await responseTo(lab, slow), OVERTAKEN);
 });
 
-test('overtaken: by a stop, but not by one before the command', async (t) => {
-  await using lab = await deployedLab();
-  const slow = await start(lab, version(2));
-  for (const { id } of lab.view.services.all())
-    lab.store.write([{ kind: 'setStopped', serviceId: id, on: true }]);
-  t.regex(await responseTo(lab, slow), /shop_web was stopped since/);
-  t.is(await lab.deploy(await start(lab, version(2))), 2);
-});
-
 test('unfinished deployment: an update or rollback that it would undo is refused, but not scaling', async (t) => {
   await using lab = await deployedLab();
   await lab.deploy(version(2));

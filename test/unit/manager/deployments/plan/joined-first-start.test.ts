@@ -112,15 +112,6 @@ test('a task that has missed its host, or shares its processes, is replaced with
   }
 });
 
-test('a rollback does not stop the host again that the deployment has started', (t) => {
-  const sim = running(app('vpn:1'));
-  sim.commit([{ kind: 'setStopped', serviceId: sim.idOf('vpn'), on: true }]);
-  sim.actsAs.set('db:1', 'stuck');
-  sim.deploy([app('vpn:1'), db(1, { labels: { 'shoal.join.service': 'vpn' } })]);
-  t.falsy(sim.get(sim.idOf('vpn')).stopped);
-  t.like(sim.tasksOf('db'), [{ desired: TaskState.Running }, undefined]);
-});
-
 test('if it is unhealthy before its new host can be expected to answer, the deployment waits until its deadline', (t) => {
   const sim = new Stack();
   sim.submit([app('vpn:1'), db('stuck', inside('vpn'))]);

@@ -110,9 +110,13 @@ test('peers keep their quorum if the old version no longer runs', (t) => {
 test('stopped peers start together', (t) => {
   const sim = running(...servers('1'));
   sim.commit(NAMES.map((name) => ({ kind: 'setStopped', serviceId: sim.idOf(name), on: true })));
-  sim.submit(servers('stuck'));
+  t.is(sim.deploy(servers('stuck')), 'succeeded');
+  sim.commit(NAMES.map((name) => ({ kind: 'setStopped', serviceId: sim.idOf(name), on: false })));
   sim.settle();
-  t.deepEqual(sim.steps(), ['a updating 0/1', 'b updating 0/1', 'c updating 0/1']);
+  t.deepEqual(
+    NAMES.map((name) => sim.imageOf(sim.task(name))),
+    ['etcd:stuck', 'etcd:stuck', 'etcd:stuck'],
+  );
 });
 
 test('peers leave a drained node one at a time, and no reboot stops a second one', (t) => {

@@ -198,68 +198,36 @@ function stopAll(sim: Stack, ...names: string[]): void {
   sim.advance(MINUTE_MS);
 }
 
-test('stopped stack: a rollback starts a service after the database behind its job', (t) => {
-  const version = (tag: number) => [
+test('stopped services stay so through deployments and rollbacks, and start in the version of the last one', (t) => {
+  const version = (tag: number | string, other = tag) => [
     db(1),
-    app(`migrate:${tag}`, { ...JOB, after: 'db:healthy' }),
-    app(`web:${tag}`, { after: 'migrate:completed' }),
+    app(`web:${tag}`, { after: 'db:healthy' }),
+    app(`other:${other}`),
   ];
   const sim = running(...version(1));
+  stopAll(sim, 'web', 'db');
+  sim.invariant = () => t.notRegex(sim.images(), /web|db/);
   t.is(sim.deploy(version(2)), 'succeeded');
-  stopAll(sim, 'web', 'db');
-  sim.actsAs.set('db:1', 'stuck');
-  sim.submit(version(1), { restores: 1 });
-  sim.advance(10_000);
-  t.notRegex(sim.images(), /web/);
-  sim.actsAs.clear();
-  t.deepEqual([sim.finish(), sim.images()], ['succeeded', 'db:1 web:1']);
-});
-
-test('stopped stack: a failed deployment stops it again in order, and a start runs the old versions', (t) => {
-  const api = app('api:1', { after: 'db' });
-  const sim = running(db(1), api, app('web:1', { after: 'api' }), app('other:1'));
-  const names = ['web', 'api', 'db'];
-  stopAll(sim, ...names);
-  sim.submit([db(2), api, app('web:crash', { after: 'api' }), app('other:2')]);
-  sim.invariant = () => {
-    t.notRegex(sim.images(), /web:1/);
-    if (sim.get(sim.idOf('db')).stopped) t.notRegex(sim.images(), /api/);
-  };
-  t.deepEqual([sim.finish(), sim.images()], ['rolled-back', 'other:1']);
-  t.notRegex(warningsOf(sim), /was stopped/);
+  t.deepEqual(sim.unwritten(), []);
+  t.is(sim.deploy(version(3, 'crash')), 'rolled-back');
+  t.is(sim.deploy(version(1), { restores: 1 }), 'succeeded');
+  t.is(sim.deploy(version(4)), 'succeeded');
   sim.invariant = () => undefined;
-  sim.advance(60 * MINUTE_MS);
-  sim.commit(names.map((name) => ({ kind: 'setStopped', serviceId: sim.idOf(name), on: false })));
+  sim.commit(['db', 'web'].map((name) => ({ kind: 'setStopped', serviceId: sim.idOf(name), on: false })));
   sim.advance(MINUTE_MS);
-  t.is(sim.images(), 'api:1 db:1 other:1 web:1');
-  t.is(sim.get(sim.idOf('web')).update?.state, 'rollback_completed');
+  t.is(sim.images(), 'db:1 other:4 web:4');
 });
 
-test('stopped stack: a rollback also stops what a replaced deployment has started', (t) => {
-  const sim = running(db(1), app('web:1'));
-  stopAll(sim, 'web', 'db');
-  sim.submit([db(1), app('web:stuck')]);
-  t.is(sim.deploy([db(1), app('web:crash')], { replaces: true }), 'rolled-back');
-  t.deepEqual([sim.specs(), sim.images()], ['db:1 web:1', '']);
-  t.deepEqual([sim.deploy([db(1), app('web:1')]), sim.images()], ['succeeded', 'db:1 web:1']);
-});
-
-test('stopped stack: the database runs until a migration has ended', (t) => {
-  const sim = running(db(1), app('web:1'));
-  stopAll(sim, 'web', 'db');
-  sim.submit([db(1), seed(JOB), app('web:crash')]);
-  sim.advance(MINUTE_MS);
-  t.is(sim.images(), 'db:1 seed:long');
-  sim.actsAs.set('seed:long', 'ends');
-  t.deepEqual([sim.finish(), sim.images()], ['rolled-back', '']);
-});
-
-test('stopped stack: a service that may be filling a new volume runs on, with a warning', (t) => {
-  const sim = running(db(1), app('web:1'));
-  stopAll(sim, 'web', 'db');
-  sim.deploy([db('stuck', { volume: 'new' }), app('web:crash')]);
-  t.is(sim.task('db').status.state, TaskState.Starting);
-  t.regex(warningsOf(sim), /shop_db: it was stopped/);
+test('a service is updated without its stopped dependency, and one that is down for it holds nothing up', (t) => {
+  const sidecar = app('sidecar:1', { labels: { 'shoal.join.service': 'mail' } });
+  const version = (tag: number) => [
+    app(`mail:${tag}`),
+    sidecar,
+    app(`web:${tag}`, { after: 'mail:healthy' }),
+  ];
+  const sim = running(...version(1));
+  stopAll(sim, 'mail');
+  t.deepEqual([sim.deploy(version(2)), sim.images()], ['succeeded', 'web:2']);
 });
 
 for (const [until, release] of Object.entries<(sim: Stack) => unknown>({
