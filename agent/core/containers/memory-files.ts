@@ -5,11 +5,13 @@ import { accountsIn } from '../files/accounts.ts';
 import { maybeReadText } from '../linux/files/maybe-read.ts';
 import { toHostId } from '../linux/security/id-map.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
+import { MS, mount } from '../linux/sys.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { bindMount } from '../oci/mounts.ts';
 import type { OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
 import type { ContainerSpec } from './record.ts';
+import { WritableFiles } from './writable-files.ts';
 
 const OPTIONS = ['bind', 'ro', 'nosuid', 'nodev', 'rprivate'];
 const WRITABLE_OPTIONS = OPTIONS.filter((option) => option !== 'ro');
@@ -17,25 +19,39 @@ const [READ, WRITE] = [0o4, 0o2];
 const ANY_EXECUTE = 0o111;
 const VARIABLES_FILE = 'variables';
 
-/**
- * Writes the files into the container's bundle, which is in memory (a tmpfs) and removed when the container has ended.
- * Writable files can grow, so they go to `disk`, which the root of a user namespace cannot reach. Returns their mounts.
- */
+/** Writes the files into the container's bundle, which is in memory (a tmpfs) and removed when the container has ended. Returns their mounts. */
 export function writeMemoryFiles(
   bundle: string,
   files: readonly MemoryFile[],
   users: UserNamespace | undefined,
-  disk = bundle,
 ): OciMount[] {
-  return files.map(({ destination, data, uid, gid, mode, isWritable }, index) => {
-    const folder = join(isWritable && !users ? disk : bundle, 'files');
-    // A container can make its writable file a setuid program, which no user of the machine may reach.
+  return files.map(({ destination, data, uid, gid, mode }, index) => {
+    const folder = join(bundle, 'files');
     mkdirSync(folder, { recursive: true, mode: users ? 0o711 : 0o700 });
     const path = join(folder, String(index));
     writeFileSync(path, data, { mode: 0o600 });
     setAttributes(path, { uid, gid, mode }, users);
-    if (isWritable) return bindMount(path, destination, WRITABLE_OPTIONS);
     return bindMount(path, destination, mode & ANY_EXECUTE ? OPTIONS : [...OPTIONS, 'noexec']);
+  });
+}
+
+/** Provides the writable files in a container's folder on disk, and returns their mounts. */
+export function writeWritableFiles(
+  { folder, mountsFolder }: { readonly folder: string; readonly mountsFolder: string },
+  files: readonly MemoryFile[],
+  users: UserNamespace | undefined,
+): OciMount[] {
+  const onDisk = new WritableFiles(folder);
+  onDisk.keepOnly(files);
+  return files.map((file, index) => {
+    const path = onDisk.provide(file);
+    if (users === undefined) return bindMount(path, file.destination, WRITABLE_OPTIONS);
+    // The root of a user namespace cannot reach the folder.
+    const reachable = join(mountsFolder, `file-${index}`);
+    mkdirSync(mountsFolder, { recursive: true, mode: 0o711 });
+    writeFileSync(reachable, '');
+    mount(users.mapped(path), reachable, '', MS.BIND);
+    return bindMount(reachable, file.destination, WRITABLE_OPTIONS);
   });
 }
 

@@ -5,7 +5,7 @@ import { codeOf, type FailureCode, messageOf, ShoalError } from '#proto/base/err
 import { logOptions } from '#proto/logs/options.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { resolverOf, storedCgroupParent } from '../defaults.ts';
-import type { ClusterAttachment, MemoryInputs } from '../engine.ts';
+import type { ClusterAttachment, MemoryFile, MemoryInputs } from '../engine.ts';
 import { STARTING } from '../execs/health-state.ts';
 import { prepareSources } from '../files/mount-sources.ts';
 import { holdKernelFolders } from '../files/runtime-paths.ts';
@@ -32,6 +32,7 @@ import { publishedPorts } from '../networks/ports.ts';
 import { setsNdots } from '../networks/resolv-conf.ts';
 import { SandboxCloser } from '../networks/sandbox-closer.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
+import type { OciMount } from '../oci/types.ts';
 import { settleBoth } from '../settle-both.ts';
 import { maybeAddSocket } from './api-socket.ts';
 import type { BundleWriter } from './bundle.ts';
@@ -39,7 +40,7 @@ import { cgroupPath } from './bundle.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import { fenceContainer } from './fencing.ts';
-import { servingUser, writeMemoryFiles, writeVariables } from './memory-files.ts';
+import { servingUser, writeMemoryFiles, writeVariables, writeWritableFiles } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
 import { reachRequestOf } from './reach.ts';
 import { type ContainerSpec, type MountPoint, timestamp, ZERO_TIME } from './record.ts';
@@ -138,8 +139,7 @@ export class Starter implements AsyncDisposable {
     const leftMs = inputs.lease?.();
     if (leftMs) await fenceContainer(spec, sandbox?.netnsPath, leftMs, this.#core);
     if (inputs.isClosed && sandbox?.netnsPath) await refuseConnections(sandbox.netnsPath, this.#core);
-    const owned = servingUser(files, spec, join(bundle, 'rootfs'));
-    const mounts = [...writeMemoryFiles(bundle, owned, users, dirname(rootfs.logPath(spec.id))), ...socket];
+    const mounts = [...this.#writeFiles(spec, files), ...socket];
     writeVariables(bundle, variables);
     await this.#bundles.write(spec, { sandbox, sources, mounts, variables });
     const supervised = await this.#create(spec);
@@ -148,6 +148,17 @@ export class Starter implements AsyncDisposable {
     if (spec.extras?.hasLowIoWeight) maybeLowerIoWeight(this.cgroup(spec));
     if (container.io.hasClients) container.io.connect(runtime.attachPath(spec.id));
     await settleBoth(this.#storeRunning(container, supervised, sandbox), this.#startProcess(container));
+  }
+
+  #writeFiles(spec: ContainerSpec, files: readonly MemoryFile[]): OciMount[] {
+    const { runtime, rootfs } = this.#core;
+    const [bundle, users] = [runtime.bundle(spec.id), userNamespaceOf(spec, this.#core)];
+    const owned = servingUser(files, spec, join(bundle, 'rootfs'));
+    const { writable = [], fixed = [] } = Object.groupBy(owned, ({ isWritable }) =>
+      isWritable ? 'writable' : 'fixed',
+    );
+    const folders = { folder: dirname(rootfs.logPath(spec.id)), mountsFolder: runtime.mountsFolder(spec.id) };
+    return [...writeMemoryFiles(bundle, fixed, users), ...writeWritableFiles(folders, writable, users)];
   }
 
   async #create(spec: ContainerSpec): Promise<Supervised> {

@@ -61,9 +61,14 @@ function noteFiles(folder: string, identity: string): void {
   }
 }
 
+/** Forgets that a volume had files, after its `_data` was replaced on purpose. */
+export function forgetFiles(folder: string): void {
+  rmSync(join(folder, HAS_FILES), { force: true });
+}
+
 /** Stamps a folder whose `_data` is synced. */
 export async function writeStamp(folder: string, { uid, generation }: VolumeStamp): Promise<void> {
-  rmSync(join(folder, HAS_FILES), { force: true });
+  forgetFiles(folder);
   await replaceFile(join(folder, STAMP), `${JSON.stringify({ uid, generation })}\n`);
 }
 

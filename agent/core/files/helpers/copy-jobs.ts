@@ -6,7 +6,7 @@ import type { MountPoint } from '../../containers/record.ts';
 import { DiskReserve } from '../../image/disk.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
 import { TarReader } from '../../image/tar/reader.ts';
-import { isWhiteout, lstatIfExists } from '../../image/tree/attributes.ts';
+import { copyAttributes, isWhiteout, lstatIfExists } from '../../image/tree/attributes.ts';
 import { findInLayers } from '../../image/tree/folder-map.ts';
 import {
   contentOf,
@@ -151,6 +151,21 @@ export function fillVolume(
   copyItem({ entry: entryOf('.', source, stats, 'directory'), path: source, stats }, writer);
   for (const item of itemsOf(source, { whiteouts: false })) copyItem(item, writer);
   writer.finish();
+}
+
+/** Copies the writable layer of a running container, without sockets and PID files: they belong to its processes. */
+export function copyLayer(
+  { from, to, lowers }: { from: string; to: string; lowers: readonly string[] },
+  { progress }: JobContext,
+): void {
+  const source = nameOf(from);
+  using writer = new TreeWriter({ root: to, lowers, whiteouts: true, onProgress: progress });
+  for (const item of itemsOf(source, { whiteouts: true })) {
+    const { type, name } = item.entry;
+    if (type !== 'file' || item.stats.nlink > 1 || !name.endsWith('.pid')) copyItem(item, writer);
+  }
+  writer.finish();
+  copyAttributes(source, nameOf(to));
 }
 
 const ZEROS = Buffer.alloc(READ_BYTES);

@@ -5,6 +5,7 @@ import { syncFolder } from '../folders/sync-job.ts';
 import { inspectVolume } from '../volume-state.ts';
 import {
   changesOf,
+  copyLayer,
   exportRoot,
   exportRunning,
   fillVolume,
@@ -33,6 +34,7 @@ export const JOBS = {
   exportRunning,
   changes: changesOf,
   fill: fillVolume,
+  copyLayer,
   syncFolder,
   sentFiles,
   merge: mergeArchive,
