@@ -53,6 +53,7 @@ function addChanges(command: Command, kind: Kind): void {
     .action(async (name: string, file: string, opts: { detach: boolean }, own: Command) => {
       const client = clientFor(own);
       const body = { Data: await dataOf(file) };
+      const { Spec } = await callApi(client, `GET /${kind}s/{id}`, { id: name });
       const {
         ID,
         Services,
@@ -60,7 +61,7 @@ function addChanges(command: Command, kind: Kind): void {
       } = await callApi(client, `POST /${kind}s/{id}/rotate`, { id: name, body });
       for (const warning of Warnings) console.error(`Warning: ${warning}`);
       console.log(ID);
-      if (!opts.detach) await followRotation(client, kind, name, Services);
+      if (!opts.detach) await followRotation(client, { kind, name: Spec.Name, id: ID, services: Services });
     });
 }
 

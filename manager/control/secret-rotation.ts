@@ -16,8 +16,11 @@ import {
   idsInUse,
   isRevoked,
   putSecretOrConfig,
+  REPLACES,
   type SecretOrConfigKind,
   versionOf,
+  withoutLabel,
+  withReferences,
 } from '../orchestrator/secret-versions.ts';
 import { keptDeployments, stackOf } from '../orchestrator/stacks.ts';
 import type { Change, Expectation } from '../store/changes.ts';
@@ -25,7 +28,8 @@ import type { StoreView } from '../store/view.ts';
 
 /*
  * Replaces the data of a secret or config: the new version takes over the name, the previous one is kept as `NAME.1`,
- * `NAME.2`, … while specs, tasks or deployments use it, so that services can go back to it. Pure.
+ * `NAME.2`, … while specs, tasks or deployments use it, so that services can go back to it.
+ * `orchestrator/rotations.ts` observes the updates. Pure.
  */
 
 export interface Rotation {
@@ -52,6 +56,12 @@ export function planRotation(
       !pendingDelete && (!isJob(spec.mode) || isScheduled(spec)) && uses(spec, isReplaced),
   );
   const isTaken = (name: string): boolean => view[`${kind}s`].byName(name) !== undefined;
+  // If this rotation fails, one that it has interrupted is undone with it.
+  const interrupted = object.spec.labels?.[REPLACES];
+  const isObserved = services.some(({ spec, stopped }) => !isJob(spec.mode) && !stopped);
+  const previousId = isObserved ? (interrupted ?? object.id) : undefined;
+  const spec = withoutLabel(object.spec, REPLACES);
+  const trial = previousId && { labels: { ...spec.labels, [REPLACES]: previousId } };
   return {
     services,
     expects: [
@@ -59,15 +69,19 @@ export function planRotation(
       ...services.map(({ id, version }): Expectation => ({ table: 'service', id, version })),
     ],
     changes: [
-      ...retiredVersions(view, kind, object),
-      putSecretOrConfig(kind, object.id, asRevoked(asOtherVersion(object.spec, isTaken))),
-      putSecretOrConfig(kind, next.id, { ...object.spec, data: next.data }),
-      ...services.map(({ id, spec }): Change => {
-        return {
+      ...retiredVersions(view, kind, object, previousId),
+      putSecretOrConfig(
+        kind,
+        object.id,
+        asRevoked(asOtherVersion(spec, isTaken), interrupted ? undefined : previousId),
+      ),
+      putSecretOrConfig(kind, next.id, { ...spec, ...trial, data: next.data }),
+      ...services.map(
+        ({ id, spec: own }): Change => ({
           kind: 'putService',
-          service: { id, spec: withReferences(spec, (each) => (isReplaced(each) ? next.id : each.id)) },
-        };
-      }),
+          service: { id, spec: withReferences(own, (each) => (isReplaced(each) ? next.id : each.id)) },
+        }),
+      ),
     ],
   };
 }
@@ -113,6 +127,7 @@ function retiredVersions(
   view: StoreView,
   kind: SecretOrConfigKind,
   { spec: { name } }: SecretOrConfig,
+  previousId: string | undefined,
 ): Change[] {
   const versions = [...view[`${kind}s`].all()].filter(({ spec }) => versionOf(spec) === name);
   if (versions.length === 0) return [];
@@ -120,21 +135,7 @@ function retiredVersions(
   const kept = [...stacks].flatMap((stack) => keptDeployments(view, stack));
   const needed = idsInUse(view, kept).union(idsForRollbacks(view));
   return versions.flatMap(({ id, spec }): Change[] => {
-    if (!needed.has(id)) return [{ kind: 'delete', table: kind, id }];
-    return isRevoked(spec) ? [] : [putSecretOrConfig(kind, id, asRevoked(spec))];
+    if (!needed.has(id) && id !== previousId) return [{ kind: 'delete', table: kind, id }];
+    return isRevoked(spec) ? [] : [putSecretOrConfig(kind, id, asRevoked(spec, previousId))];
   });
-}
-
-/** Returns the spec with the versions of its secrets and configs that `idOf` chooses. */
-export function withReferences(
-  spec: ServiceSpec,
-  idOf: (reference: SecretOrConfigReference) => SecretOrConfigId,
-): ServiceSpec {
-  const { container } = spec.task;
-  const replaced = Object.fromEntries(
-    (['secrets', 'configs'] as const)
-      .filter((key) => container[key] !== undefined)
-      .map((key) => [key, container[key]?.map((reference) => ({ ...reference, id: idOf(reference) }))]),
-  );
-  return { ...spec, task: { ...spec.task, container: { ...container, ...replaced } } };
 }

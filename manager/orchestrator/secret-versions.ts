@@ -1,7 +1,13 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
-import { type SecretOrConfigSpec, secretsAndConfigsOf, type TaskSpec } from '#proto/types/specs.ts';
+import {
+  type SecretOrConfigReference,
+  type SecretOrConfigSpec,
+  type ServiceSpec,
+  secretsAndConfigsOf,
+  type TaskSpec,
+} from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
@@ -15,8 +21,13 @@ export type SecretOrConfigKind = 'secret' | 'config';
 
 /** The label of a version that is not the current one; its value is the name of the secret or config. */
 export const VERSION_OF = 'shoal.version-of';
-/** The label of the versions from before a rotation. No rollback of a stack restores them. */
+/**
+ * The label of the versions from before a rotation. No rollback of a stack restores them. While the rotation may be undone, the
+ * value is that of its `REPLACES`; afterwards `true`.
+ */
 export const REVOKED = 'shoal.revoked';
+/** The label of a rotated version while its services are observed; its value is the id of the previous version. */
+export const REPLACES = 'shoal.replaces';
 const NAME_CHARS_MAX = 64;
 
 /** Returns the name of which this is a version; undefined for a current version. */
@@ -25,11 +36,17 @@ export function versionOf({ labels }: SecretOrConfigSpec): string | undefined {
 }
 
 export function isRevoked({ labels }: SecretOrConfigSpec): boolean {
-  return labels?.[REVOKED] === 'true';
+  return labels?.[REVOKED] !== undefined;
 }
 
-export function asRevoked(spec: SecretOrConfigSpec): SecretOrConfigSpec {
-  return { ...spec, labels: { ...spec.labels, [REVOKED]: 'true' } };
+export function asRevoked(spec: SecretOrConfigSpec, value = 'true'): SecretOrConfigSpec {
+  return { ...spec, labels: { ...spec.labels, [REVOKED]: value } };
+}
+
+export function withoutLabel(spec: SecretOrConfigSpec, label: string): SecretOrConfigSpec {
+  if (spec.labels?.[label] === undefined) return spec;
+  const { [label]: _, ...labels } = spec.labels;
+  return { ...spec, labels };
 }
 
 /** Whether a reference to `name` means this secret or config, also if it is not the current version. */
@@ -108,4 +125,18 @@ export function idsForRollbacks(view: StoreView): Set<SecretOrConfigId> {
 export function newestVersions(objects: readonly SecretOrConfig[]): SecretOrConfig[] {
   const oldestFirst = objects.toSorted((a, b) => a.createdAtMs - b.createdAtMs);
   return [...new Map(oldestFirst.map((each) => [versionOf(each.spec) ?? each.spec.name, each])).values()];
+}
+
+/** Returns the spec with the versions of its secrets and configs that `idOf` chooses. */
+export function withReferences(
+  spec: ServiceSpec,
+  idOf: (reference: SecretOrConfigReference) => SecretOrConfigId,
+): ServiceSpec {
+  const { container } = spec.task;
+  const replaced = Object.fromEntries(
+    (['secrets', 'configs'] as const)
+      .filter((key) => container[key] !== undefined)
+      .map((key) => [key, container[key]?.map((reference) => ({ ...reference, id: idOf(reference) }))]),
+  );
+  return { ...spec, task: { ...spec.task, container: { ...container, ...replaced } } };
 }

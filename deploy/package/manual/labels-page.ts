@@ -16,7 +16,7 @@ stack file. [Services](../concepts/services.md), [updates](../guides/updates.md)
 - On a service or its containers, such a label is refused if it starts with \`shoal.network.\`, \`shoal.placement.\`, \`shoal.update.\`,
   \`shoal.autoscale.\`, \`shoal.http.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
 - \`shoal.http.KEY\` describes one [route](../guides/https.md). Further routes of the service have a name, as in \`shoal.http.admin.host\`, and inherit only \`shoal.http.maintenance\`. Each needs its \`host\`.
-- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](../concepts/nodes.md)), \`shoal.version-of\` on the other versions of a secret or config, and \`shoal.revoked\` on those from before a rotation.
+- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](../concepts/nodes.md)), \`shoal.version-of\` on the other versions of a secret or config, \`shoal.revoked\` on those from before a rotation, and \`shoal.replaces\` on a rotated one while it is observed.
 `;
 
 /** Returns docs/reference/labels.md: every label that is a setting. */

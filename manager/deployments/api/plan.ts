@@ -15,6 +15,7 @@ import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { volumeWarnings } from '../../control/volume-checks.ts';
 import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
 import { admissionWarnings } from '../../orchestrator/policy/admission.ts';
+import { answersToName, isRevoked } from '../../orchestrator/secret-versions.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
 import { repeatsUnasked } from '../../orchestrator/steps.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
@@ -290,7 +291,7 @@ function stepNotes(view: StoreView, { deployment }: Outline, nowMs: number): str
   return steps.map(({ name }) => note(name, `"shoal stack abort ${stack} ${first.number}"`));
 }
 
-/** Returns a danger for each secret or config that a changed file, or a rollback, takes from a rotation. */
+/** Returns a danger for each secret or config whose rotation a file or a rollback undoes. */
 function rotationDangers(
   view: StoreView,
   { stack, spec }: PreparedStack,
@@ -300,12 +301,19 @@ function rotationDangers(
     if (kind === 'network' || Action !== 'update') return [];
     const current = view[`${kind}s`].byName(Name);
     if (current === undefined || spec[`${kind}s`].includes(current.id)) return [];
-    if (!isRotated(view, { stack, kind, current })) return [];
+    const isRevived = spec[`${kind}s`]
+      .flatMap((id) => view[`${kind}s`].get(id) ?? [])
+      .some(
+        (each) => answersToName(each, Name) && isRevoked(each.spec) && each.createdAtMs < current.createdAtMs,
+      );
+    if (!isRevived && !isRotated(view, { stack, kind, current })) return [];
     const successor =
       spec.restores === undefined ? 'that of the files' : `that of deployment ${spec.restores}`;
     return {
       Key: `${kind}s.${shortName(stack, Name)}`,
-      Message: `the value that was set outside a deployment, as by "shoal ${kind} rotate", is replaced by ${successor}`,
+      Message: isRevived
+        ? `the files have a value that "shoal ${kind} rotate" has replaced`
+        : `the value that was set outside a deployment, as by "shoal ${kind} rotate", is replaced by ${successor}`,
       Accept: acceptanceOf('rotated-value', shortName(stack, Name)),
     };
   });

@@ -110,6 +110,7 @@ test.serial('lifecycle: the next success warns of an import that a user has stop
     const db = `db: {${DB}, healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: 1}}`;
     t.regex(await deploy(db), /Still running.*shop_db/s);
     await shoal(['stop', 'db', '--force', '--yes']);
+    await shoal(['start', 'db', '--yes']);
     t.regex(await deploy(db), /it was stopped in its first start.*exit 0$/s);
     t.is(await inDb('cat /data/rows'), '1\nexit 0');
   });

@@ -11,6 +11,7 @@ type Client = Parameters<typeof followProgress>[0];
 function clientOf(sim: SimulatedStack): Client {
   const call = async (_method: string, path: string) => {
     if (path.endsWith('/explain')) return { Tasks: [] };
+    if (path.startsWith('/secrets/')) return { ID: 'current' };
     const seen = rolloutView(
       sim.view,
       sim.get(sim.idOf('web')),
@@ -76,7 +77,11 @@ for (const failureAction of ['pause', 'rollback'] as const)
   test(`progress: a rotation reports each update that has already ended with a ${failureAction}, and the remedy`, async (t) => {
     const sim = deployed(spec('web:1'));
     await t.throwsAsync(write(sim, spec('web:bad', { update: { failureAction } })));
-    await t.throwsAsync(followRotation(clientOf(sim), 'secret', 'key', ['web', 'web']), {
+    const rotation = { kind: 'secret', name: 'key', services: ['web', 'web'] } as const;
+    await t.throwsAsync(followRotation(clientOf(sim), { ...rotation, id: 'current' }), {
       message: /^(.*task shop_web.1 .*\n){2}The secret keeps the new value.*"shoal secret rotate key FILE"/,
+    });
+    await t.throwsAsync(followRotation(clientOf(sim), { ...rotation, id: 'other' }), {
+      message: /^.*task shop_web.1 .*\nThe rotation was undone/,
     });
   });

@@ -49,7 +49,7 @@ for (const kind of ['secret', 'config'] as const)
     t.regex(await dangers(lab, stack('next', 6, kind)), /rotate", is replaced by that of the files/);
     await lab.deploy(stack('next', 6, kind));
     t.is(used(lab, kind), 'shop_key=next');
-    t.is(await dangers(lab, stack('leaked', 6, kind)), '');
+    t.regex(await dangers(lab, stack('leaked', 6, kind)), /rotate" has replaced/);
     await lab.deploy(stack('leaked', 6, kind));
     t.is(used(lab, kind), 'shop_key=leaked');
   });
@@ -154,4 +154,12 @@ test('rotation: reaches a service that a partial deployment has left on an earli
   t.regex(used(lab, 'secret', 'shop_worker'), /=a$/);
   await rotate(lab, 'c');
   t.deepEqual([used(lab), used(lab, 'secret', 'shop_worker')], ['shop_key=c', 'shop_key=c']);
+});
+
+test('rotation: an outdated file is a danger, also after the rotated value was deployed from the file', async (t) => {
+  await using lab = await StackLab.open();
+  await lab.deploy(stack('leaked'));
+  await rotate(lab, 'fresh');
+  await lab.deploy(stack('fresh', 2));
+  t.regex(await dangers(lab, stack('leaked', 3)), /a value that "shoal secret rotate" has replaced/);
 });
