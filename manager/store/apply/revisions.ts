@@ -1,11 +1,15 @@
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
-import type { Service, ServiceSettings } from '#proto/types/objects.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { Revision, Service, ServiceSettings } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { isTerminal } from '#proto/types/states.ts';
+import { isOlder, releaseOf } from '#proto/types/version.ts';
 import type { ChangeOf } from '../changes.ts';
+import { haveSameContainer } from '../kept-spec.ts';
 import type { NewRow, Writer } from './writer.ts';
 
 /* Revisions of services: one for each accepted spec. Tasks refer to them, and replaced ones are kept for rollbacks. */
@@ -138,15 +142,41 @@ function dropOldest(writer: Writer, id: ServiceId): void {
   }
 }
 
-/** Removes a revision unless it is kept for rollbacks, or its service or a task refers to it. */
+/** Removes a revision unless it is kept for rollbacks, its service or a task refers to it, or a task takes its labels from it. */
 export function maybeDropRevision(writer: Writer, serviceId: ServiceId, specVersion: number): void {
   const service = writer.tables.get('service', serviceId);
   if (service?.specVersion === specVersion || service?.previousSpecVersion === specVersion) return;
   if (service !== undefined && taskVersionOf(service) === specVersion) return;
   const key = revisionKey(serviceId, specVersion);
-  if (writer.tables.get('revision', key)?.settings !== undefined) return;
+  const revision = writer.tables.get('revision', key);
+  if (revision === undefined || revision.settings !== undefined) return;
   if (writer.tables.tasks.revisionTaskCount(serviceId, specVersion) > 0) return;
+  const alike = writer.tables
+    .revisionsOf(serviceId)
+    .filter(({ task }) => haveSameContainer(task, revision.task));
+  if (labelsOlderTasks(writer, revision, alike)) return;
   writer.remove('revision', key);
+  for (const later of alike)
+    if (later.specVersion > specVersion) maybeDropRevision(writer, serviceId, later.specVersion);
+}
+
+/**
+ * Whether a revision is the newest of those with one container, while tasks of an earlier one still run. Their routes and
+ * `pre_stop` hooks follow its labels. Managers before 0.7.0 drop it, and all managers must have the same rows.
+ */
+function labelsOlderTasks({ tables }: Writer, revision: Revision, alike: readonly Revision[]): boolean {
+  if (alike.length < 2 || alike.at(-1)?.specVersion !== revision.specVersion) return false;
+  const runs = ({ specVersion, state }: LazyTask): boolean =>
+    !isTerminal(state) && alike.some((each) => each.specVersion === specVersion);
+  return tables.tasks.lazyByService(revision.serviceId).some(runs) && haveAllRelease(tables, '0.7.0');
+}
+
+/** Unlike `managersRun`, requires that the managers have said so: stored logs must give the state that they gave then. */
+function haveAllRelease({ nodes }: Writer['tables'], release: string): boolean {
+  const releases = [...nodes.managers.all()].map(({ description }) =>
+    releaseOf(description?.engine.version ?? ''),
+  );
+  return releases.length > 0 && releases.every((each) => each !== undefined && !isOlder(each, release));
 }
 
 /** Removes all revisions of a service that has no tasks. */

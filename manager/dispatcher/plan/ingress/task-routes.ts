@@ -4,8 +4,9 @@ import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { tunnelAddress } from '#proto/types/mesh.ts';
 import type { Revision, Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { type LabelMap, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
 import { carriesTraffic } from '#proto/types/wireguard.ts';
+import { haveSameContainer } from '../../../store/kept-spec.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 /* The HTTP routes of a service as they apply to one of its tasks. Pure. */
@@ -71,9 +72,4 @@ export function tasksLabelledBy(view: StoreView, dropped: Revision): Task[] {
     .map(({ specVersion }) => specVersion);
   if (versions.length === 0 || versions.some((version) => version > dropped.specVersion)) return [];
   return view.tasks.byService(dropped.serviceId).filter(({ specVersion }) => versions.includes(specVersion));
-}
-
-function haveSameContainer(a: TaskSpec, b: TaskSpec): boolean {
-  const containerOf = (task: TaskSpec): object => ({ ...withPinnedImage(task).container, registryAuth: 0 });
-  return a === b || sameValue(containerOf(a), containerOf(b));
 }

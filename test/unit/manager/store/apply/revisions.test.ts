@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Revision, UpdateStatus } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import { clusterRow } from '../../leader/rows.ts';
+import { clusterRow, nodeRow } from '../../leader/rows.ts';
 import { createTask, putService, S1, S2, Sandbox, specOf, taskId } from '../fixtures.ts';
 
 const UPDATING: UpdateStatus = { state: 'updating', startedAtMs: 1, message: 'running', targetVersion: 0 };
@@ -71,6 +71,39 @@ test('revisions: the newest 20 are kept, and older ones only while tasks run the
   t.deepEqual(numbers(), [3, ...newest]);
   box.apply({ kind: 'delete', table: 'task', id: taskId(S1, 0) });
   t.deepEqual(numbers(), newest);
+});
+
+/** Starts a task, changes its port twice, and then the image 29 times. */
+function withOldTask(release: string): Sandbox {
+  const box = sandbox();
+  const node = nodeRow('m', { role: 'manager' });
+  const description = node.description && {
+    ...node.description,
+    engine: { version: `29.0.0+shoal.${release}` },
+  };
+  const manager = { raftId: 1, addr: 'm:1', raftAddr: 'm:2', reachability: 'reachable' } as const;
+  box.apply({ kind: 'putNode', node: { ...node, manager, ...(description && { description }) } });
+  for (const port of ['81', '82', '83']) {
+    box.apply(putService(S1, { ...specOf('web', 'v1'), labels: { 'shoal.http.port': port } }));
+    if (port === '81') box.apply(createTask(S1));
+  }
+  for (let number = 2; number <= 30; number++) box.apply(putService(S1, specOf('web', `v${number}`)));
+  return box;
+}
+
+function portsOf({ tables }: Sandbox): string[] {
+  return tables.revisionsOf(S1).flatMap(({ serviceLabels }) => serviceLabels?.['shoal.http.port'] ?? []);
+}
+
+test('revisions: the last labels of a container are kept while its tasks run', (t) => {
+  const box = withOldTask('0.7.0');
+  t.deepEqual(portsOf(box), ['81', '83']);
+  box.apply({ kind: 'delete', table: 'task', id: taskId(S1, 0) });
+  t.deepEqual(portsOf(box), []);
+});
+
+test('revisions: beside a manager of 0.6.0, the same ones are dropped as there', (t) => {
+  t.deepEqual(portsOf(withOldTask('0.6.0')), ['81']);
 });
 
 test('revisions: large specs are kept up to a limit of bytes', (t) => {
