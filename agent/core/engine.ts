@@ -230,7 +230,9 @@ export interface Containers {
   /** Replaces what a task's container may connect to, at once if it runs. */
   setReach(idOrName: string, reach: Reach): Promise<void>;
   /** Makes a client's restart fail while the container runs its task, which would get no successor. Lasts until the daemon ends. */
-  markNotReplaced(idOrName: string): void;
+  markNotReplaced(idOrName: string, isNotReplaced: boolean): void;
+  /** Whether a process of the container listens on a port that other containers can reach. */
+  hasListener(id: string): Promise<boolean>;
   /** Returns undefined if there is no container with this id, or if it has no process. */
   counters(id: string): ContainerCounters | undefined;
   /** Returns all containers with this label, and with this value if one is given. */

@@ -29,7 +29,15 @@ export type TaskKey = AssignedTask['id'];
 /** The part of a task's status that the executor provides: container, addresses, ports. */
 export type RunInfo = Pick<
   TaskStatus,
-  'container' | 'meshAddr' | 'imagePorts' | 'ports' | 'openPorts' | 'oomKill' | 'error' | 'fault'
+  | 'container'
+  | 'meshAddr'
+  | 'imagePorts'
+  | 'ports'
+  | 'openPorts'
+  | 'oomKill'
+  | 'hasListened'
+  | 'error'
+  | 'fault'
 >;
 
 export interface TaskExit {

@@ -59,7 +59,7 @@ export function waitingStatus(
 /** Returns the status of a running task with what can change while it runs; `status` itself if nothing has. */
 export function refreshedStatus(
   status: TaskStatus,
-  { meshAddr, imagePorts, openPorts, oomKill, error, fault }: Partial<TaskStatus>,
+  { meshAddr, imagePorts, openPorts, oomKill, hasListened, error, fault }: Partial<TaskStatus>,
 ): TaskStatus {
   const next = {
     ...waitingStatus(status, error, fault),
@@ -67,6 +67,7 @@ export function refreshedStatus(
     ...(imagePorts && { imagePorts }),
     ...(openPorts && { openPorts }),
     ...(oomKill && { oomKill }),
+    ...(hasListened && { hasListened }),
   };
   return sameValue(next, status) ? status : next;
 }

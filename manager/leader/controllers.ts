@@ -21,6 +21,7 @@ import { rollingController } from '../orchestrator/rolling.ts';
 import { verdictController } from '../orchestrator/rollout/controller.ts';
 import { scheduleController } from '../orchestrator/schedule.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
+import { seenRoleController } from '../orchestrator/seen-roles.ts';
 import { stopController } from '../orchestrator/stops.ts';
 import { updateController } from '../orchestrator/update.ts';
 import { revisionController } from '../orchestrator/updates/kept-revisions.ts';
@@ -39,6 +40,7 @@ import { volumeController } from '../orchestrator/volumes/records.ts';
 export const CORE_CONTROLLERS: readonly Controller[] = [
   nodeDownController,
   enforcer,
+  seenRoleController,
   volumeOperationController,
   stopController,
   sleepController,

@@ -285,6 +285,7 @@ function isRelevant(event: StoreEvent): boolean {
     row.desired === previous.desired &&
     row.released === previous.released &&
     row.nodeId === previous.nodeId &&
+    row.status.hasListened === previous.status.hasListened &&
     row.status.startedAtMs === previous.status.startedAtMs
   );
 }

@@ -6,6 +6,7 @@ import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN } from './plans.ts';
 import type { ServiceState } from './service-state.ts';
 import { activeOf, isAccepting, isVacant } from './slots.ts';
+import { isFinishing } from './steps.ts';
 import { replacementTask } from './succession.ts';
 
 /**
@@ -26,6 +27,7 @@ function shutDownMisfits(state: ServiceState): Change[] {
   return state.slotsToCheck.flatMap(activeOf).flatMap((task): Change[] => {
     const misfit = state.misfitOf(task);
     if (misfit !== 'drained' && misfit !== 'unsuitable') return [];
+    if (isFinishing(state, task)) return [];
     return [{ kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown }];
   });
 }

@@ -9,7 +9,7 @@ import { jobStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import type { ServiceState } from './service-state.ts';
 import { endedByItself, isAccepting, isUnplaced, newestOf, type Slot } from './slots.ts';
-import { finishesUntilMs } from './steps.ts';
+import { isFinishing, isLostStep } from './steps.ts';
 import { decideRestart, mayStartAtMs, replacementTask, successorTask } from './succession.ts';
 
 /**
@@ -30,7 +30,7 @@ function planJob(state: ServiceState, nowMs: number): Plan {
   const wanted = new Set(slots);
   return joinPlans([
     { changes: state.slots.filter((slot) => !wanted.has(slot) && !state.isGlobal).flatMap(removeSlot) },
-    ...state.slots.flatMap(({ tasks }) => tasks).map((task) => planStop(state, task, nowMs)),
+    { changes: state.slots.flatMap(({ tasks }) => tasks).flatMap((task) => stopTask(state, task)) },
     ...slots.map((slot) => startHeld(state, slot, nowMs)),
     runOf(state.service) === undefined ? EMPTY_PLAN : fillSlots(state, slots, nowMs),
   ]);
@@ -87,6 +87,7 @@ function hasGivenUp(state: ServiceState, tasks: readonly Task[], nowMs: number):
   const [first] = tasks;
   if (first === undefined || tasks.some(isActive)) return false;
   const run: Slot = { key: slotKeyOf(first), tasks };
+  if (isLostStep(state, newestOf(run))) return true;
   return endedByItself(newestOf(run)) && decideRestart(state, run, nowMs).kind === 'never';
 }
 
@@ -115,17 +116,12 @@ function removeSlot({ tasks }: Slot): Change[] {
   return tasks.map((task) => ({ kind: 'setDesired', taskId: task.id, desired: TaskState.Remove }));
 }
 
-function planStop(state: ServiceState, task: Task, nowMs: number): Plan {
-  const untilMs = isOfCurrentRun(state, task) ? finishesUntilMs(state, task) : 0;
-  return untilMs > nowMs ? waitUntil(untilMs) : { changes: stopTask(state, task) };
-}
-
 /** Stops a task of an earlier run or on an unsuitable node. Also sets the desired state of a failed task to Shutdown. */
 function stopTask(state: ServiceState, task: Task): Change[] {
   const stop: Change = { kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown };
   if (isTerminal(task.status.state))
     return task.desired < TaskState.Shutdown && task.status.state !== TaskState.Complete ? [stop] : [];
-  if (!isActive(task)) return [];
+  if (!isActive(task) || (isOfCurrentRun(state, task) && isFinishing(state, task))) return [];
   const misfit = state.misfitOf(task);
   const isStopped = !isOfCurrentRun(state, task) || misfit === 'drained' || misfit === 'unsuitable';
   return isStopped ? [stop] : [];
@@ -177,6 +173,7 @@ function nextTask(state: ServiceState, slot: Slot, tasks: readonly Task[], nowMs
   // The command of a one-off task may have had effects, so it does not run again after its node was lost.
   if (isOneOff(state.service.spec)) return EMPTY_PLAN;
   const run: Slot = { key: slot.key, tasks };
+  if (isLostStep(state, newestOf(run))) return EMPTY_PLAN;
   if (!endedByItself(newestOf(run))) return { changes: [toCompletion(replacementTask(state, run))] };
   const decision = decideRestart(state, run, nowMs);
   if (decision.kind === 'never') return { changes: [] };

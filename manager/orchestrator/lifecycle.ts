@@ -7,6 +7,7 @@ import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
 import { compareAge, endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { joinersOf } from './dependencies/partners.ts';
+import { restartPolicyOf } from './roles.ts';
 import { isStarting } from './slots.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 
@@ -66,9 +67,9 @@ export function unhealthyMsMaxOf(view: StoreView, service: Service): number | fa
   if (unhealthyMsMax !== undefined) return unhealthyMsMax;
   // A migration inherits the health check of the application's image, and can never pass it.
   if (isJob(spec.mode)) return hasComposeLifecycle(view, service) ? false : 0;
-  if (!keepsData(view, service)) return 0;
   // No other task would take its place.
-  return spec.task.restart?.condition === 'none' ? false : UNHEALTHY_WRITER_MS;
+  if (followsCompose(spec) && restartPolicyOf(service).condition === 'none') return false;
+  return keepsData(view, service) ? UNHEALTHY_WRITER_MS : 0;
 }
 
 /** Whether a task fails its health check, and its node lets it run. */

@@ -18,10 +18,10 @@ import type { Plan, ReconcileContext } from './controller.ts';
 import { partnersOf } from './dependencies/partners.ts';
 import { writtenDataOf } from './lifecycle.ts';
 import { EMPTY_PLAN, waitUntil } from './plans.ts';
+import { isStep } from './roles.ts';
 import { type ServiceState, updateOrderOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import { stackOf } from './stacks.ts';
-import { stepMsMaxOf } from './steps.ts';
 import { successorTask } from './succession.ts';
 import type { Progress } from './update-progress.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
@@ -147,16 +147,13 @@ function nodesToMoveFrom(
   const isSteady = ({ nodeId }: Share): boolean =>
     nowMs - (view.nodes.get(nodeId)?.updatedAtMs ?? 0) >= STEADY_MS;
   const involved = shares.filter(({ tasks, room }) => tasks > 0 || room > 0);
-  return involved.every(isSteady) && !isBusy(state, nowMs) ? crowdedNodes(shares, 1) : [];
+  return involved.every(isSteady) && !isBusy(state) ? crowdedNodes(shares, 1) : [];
 }
 
 /** Whether a move could fail a deployment, or cut a step short. */
-function isBusy({ view, service, slots }: ServiceState, nowMs: number): boolean {
+function isBusy({ view, service }: ServiceState): boolean {
   const stack = stackOf(service);
-  if (stack !== undefined && view.deployments.unfinishedOf(stack).length > 0) return true;
-  return slots
-    .map(newestOf)
-    .some((task) => (runningSinceMs(task) ?? nowMs) + stepMsMaxOf(view, service, task) > nowMs);
+  return isStep(service) || (stack !== undefined && view.deployments.unfinishedOf(stack).length > 0);
 }
 
 /**

@@ -6,6 +6,7 @@ import type { Controller } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { currentUpdateOf, type ServiceState } from './service-state.ts';
 import { activeOf, isRunning, isVacant, newestOf, type Slot } from './slots.ts';
+import { isLostStep } from './steps.ts';
 import { replacementTask } from './succession.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
 
@@ -32,7 +33,8 @@ function planService(state: ServiceState): { replacing: Change[]; scaling: Chang
   const removed = missing < 0 ? slotsToRemove(state, -missing) : [];
   const removedKeys = new Set(removed.map(({ key }) => key));
   const needsTask = (slot: Slot): boolean =>
-    isVacant(slot) || (state.wasStoppedAtData(slot) && activeOf(slot).length === 0);
+    (isVacant(slot) && !isLostStep(state, newestOf(slot))) ||
+    (state.wasStoppedAtData(slot) && activeOf(slot).length === 0);
   const vacant = state.slotsToCheck.filter(
     (slot) => !removedKeys.has(slot.key) && needsTask(slot) && !awaitsUpdate(state, slot),
   );

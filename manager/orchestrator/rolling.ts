@@ -5,7 +5,7 @@ import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { type Claims, planRebalancing } from './rebalancing.ts';
 import { type ServiceState, updateConfigOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
-import { finishesUntilMs } from './steps.ts';
+import { isFinishing } from './steps.ts';
 import { decideRestart, successorTask } from './succession.ts';
 import {
   blocksUpdateUntilMs,
@@ -43,17 +43,12 @@ function planService(state: ServiceState, context: ReconcileContext, claims: Cla
 }
 
 function planMoves(progress: Progress): Plan {
-  const { state, nowMs } = progress;
+  const { state } = progress;
   if (state.isGlobal) return EMPTY_PLAN;
-  const misplaced = state.slotsToCheck.filter((slot) => isMisplaced(state, slot));
-  const dueAtMs = (slot: Slot): number => finishesUntilMs(state, newestOf(slot));
-  const { due = [], later = [] } = Object.groupBy(misplaced, (slot) =>
-    dueAtMs(slot) > nowMs ? 'later' : 'due',
+  const misplaced = state.slotsToCheck.filter(
+    (slot) => isMisplaced(state, slot) && !isFinishing(state, newestOf(slot)),
   );
-  return joinPlans([
-    replaceSlots(progress, inOrder(state, due), false, (slot) => inMoveUntilMs(progress, slot)),
-    ...later.map((slot) => waitUntil(dueAtMs(slot))),
-  ]);
+  return replaceSlots(progress, inOrder(state, misplaced), false, (slot) => inMoveUntilMs(progress, slot));
 }
 
 /** Whether a slot has a task that must leave its node, and no successor for it yet. */

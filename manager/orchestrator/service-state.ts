@@ -19,6 +19,7 @@ import { leavesWithHost } from './dependencies/lost-hosts.ts';
 import { isWrittenInOrder } from './dependencies/origin.ts';
 import { partnerVolumeOf } from './dependencies/partners.ts';
 import { type PlacementCheck, serviceCheckOf } from './placement.ts';
+import { isByRole, isServer } from './roles.ts';
 import { decodeSlot, endedByItself, groupBySlot, isGone, lastToLeave, newestOf, type Slot } from './slots.ts';
 import { type Difference, differenceOf } from './task-difference.ts';
 import { Deadline } from './updates/deadline.ts';
@@ -341,7 +342,12 @@ function volumesUsedBy({ volumes }: StoreView, { id }: Service): readonly Volume
 export function updateConfigOf(service: Service): Required<UpdateConfig> {
   const { rollback, update } = service.spec;
   const order = service.update?.startsFirst && { order: 'start-first' as const };
-  const config = { ...UPDATE_DEFAULTS, ...(isRollback(service.update) ? { ...rollback, ...order } : update) };
+  const byRole = isByRole(service.spec, 'order') && isServer(service) && { order: 'start-first' as const };
+  const config = {
+    ...UPDATE_DEFAULTS,
+    ...byRole,
+    ...(isRollback(service.update) ? { ...rollback, ...order } : update),
+  };
   if (openCanaryOf(service) === undefined) return config;
   const monitorNs = Math.max(config.monitorNs, settingsOf(service.spec).canaryHoldMs * NS_PER_MS);
   const beside = hasCanariesBeside(service) && { order: 'start-first' as const };

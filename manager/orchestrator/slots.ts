@@ -1,4 +1,3 @@
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
@@ -6,6 +5,7 @@ import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { compareAge, isActive, isDead, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
+import { restartPolicyOf } from './roles.ts';
 
 /**
  * A slot of a service, filled by one task at a time. A replicated service has a slot per replica, a global one a slot
@@ -93,10 +93,9 @@ export function endedByItself(task: Task): boolean {
 }
 
 /** Whether a task has exited with 0, and its service does not expect it to keep running. */
-export function hasSucceeded({ spec }: Service, task: Task): boolean {
+export function hasSucceeded(service: Service, task: Task): boolean {
   if (task.status.state !== TaskState.Complete) return false;
-  if (isJob(spec.mode) || isDone(task)) return true;
-  return (spec.task.restart?.condition ?? RESTART_DEFAULTS.condition) !== 'any';
+  return isJob(service.spec.mode) || isDone(task) || restartPolicyOf(service).condition !== 'any';
 }
 
 /** Whether a task has exited with 0 and was meant to: that of a job, or one that `endsDone` has accepted. */

@@ -1,85 +1,68 @@
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
-import { routesOf } from '#proto/types/ingress/labels.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
-import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
-import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
-import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { isActive, runningSinceMs } from '#scheduler/slots.ts';
+import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
-import { hasComposeLifecycle, hasHealthCheck, keepsData, predecessorsOf } from './lifecycle.ts';
+import { hasComposeLifecycle } from './lifecycle.ts';
+import { isStep, lacksRestart } from './roles.ts';
 import type { ServiceState } from './service-state.ts';
-import { endedByItself, hasSucceeded } from './slots.ts';
+import { endedByItself, isLost } from './slots.ts';
 
-/* Tells how long a step, such as a migration, is left to finish. A second run often takes half of the work for all of it. */
+/* Lets a step, such as a migration, finish. A second run often takes half of the work for all of it, or does it twice. */
 
-/** Until it has ended once, a step without `restart: "no"` looks like a worker, which never ends. */
-const UNCERTAIN_STEP_MS = 60_000;
-
-export function isServer(spec: ServiceSpec): boolean {
-  return Boolean(spec.endpoint?.ports?.length || settingsOf(spec).loopbackPorts || routesOf(spec).length);
+/** Docker's own commands keep Swarm's rules, which spare no task. */
+function isSpared(view: StoreView, service: Service): boolean {
+  return isStep(service) && hasComposeLifecycle(view, service);
 }
 
-/** Whether a task that exits with 0 is not restarted. */
-export function mayEnd(spec: ServiceSpec): boolean {
-  const { condition } = { ...RESTART_DEFAULTS, ...spec.task.restart };
-  return isJob(spec.mode) || condition !== 'any' || settingsOf(spec).runsOnce;
+/** Returns how long a rollback or a volume's operation waits for a task of the service; 0 if it is no step. */
+export function stepMsMaxOf(view: StoreView, service: Service): number {
+  return isSpared(view, service) ? settingsOf(service.spec).updateDeadlineMs : 0;
 }
 
-/** Whether a service writes data or depends on one that does, and shows no sign of being a server. */
-function mayBeDataStep(view: StoreView, service: Service): boolean {
-  const { spec } = service;
-  if (!isJob(spec.mode) && (!followsCompose(spec) || isServer(spec) || hasHealthCheck(spec))) return false;
-  return [...withPrerequisites(view, [service])].some((each) => keepsData(view, each));
-}
-
-/** Whether a failure repeats what may be a step, although its file has not asked for restarts. */
-export function repeatsUnasked(view: StoreView, service: Service): boolean {
-  return settingsOf(service.spec).runsOnce && mayBeDataStep(view, service);
-}
-
-/** Whether a service that is no job may be a step, which runs when the service is created. */
-export function mayBeScript(view: StoreView, service: Service): boolean {
-  return !isJob(service.spec.mode) && mayEnd(service.spec) && mayBeDataStep(view, service);
-}
-
-/** Returns how long a task may take to finish its work on data; 0 if it is no step. */
-export function stepMsMaxOf(view: StoreView, service: Service, task: Task): number {
-  if (!mayBeDataStep(view, service)) return 0;
-  const { spec } = service;
-  const { updateDeadlineMs } = settingsOf(spec);
-  if (isJob(spec.mode)) return updateDeadlineMs;
-  const earlier = predecessorsOf(view, task);
-  if (earlier.some((each) => hasSucceeded(service, each))) return updateDeadlineMs;
-  if (!mayEnd(spec) || !earlier.every(endedByItself)) return 0;
-  const hasOwnLimit = spec.labels?.[SERVICE_SETTINGS.updateDeadlineMs.label] !== undefined;
-  return spec.task.restart?.condition === 'none' || hasOwnLimit ? updateDeadlineMs : UNCERTAIN_STEP_MS;
-}
-
-/** Returns until when a task stays on a node that it has to leave, in order to finish; 0 if it does not. */
-export function finishesUntilMs(state: ServiceState, task: Task): number {
+/** Whether a task stays on a node that it has to leave, in order to finish. */
+export function isFinishing(state: ServiceState, task: Task): boolean {
   const { view, service } = state;
   const hasBegun =
     isActive(task) && task.desired > TaskState.Ready && task.status.state >= TaskState.Assigned;
   const node = task.nodeId && view.nodes.get(task.nodeId);
-  if (!hasBegun || !node || node.reboot?.isForced || state.misfitOf(task) !== 'drained') return 0;
-  if (!hasComposeLifecycle(view, service)) return 0;
-  if (isJob(service.spec.mode)) return node.updatedAtMs + settingsOf(service.spec).updateDeadlineMs;
-  // A service that has run for longer than a step may is a worker, and delays no drain.
-  const limitMs = state.isGlobal ? 0 : stepMsMaxOf(view, service, task);
-  return limitMs && (runningSinceMs(task) ?? task.createdAtMs) + limitMs;
+  if (!hasBegun || !node || node.reboot?.isForced) return false;
+  return isSpared(view, service) && state.misfitOf(task) === 'drained';
+}
+
+/**
+ * Whether a step may have done a part of its work on a node that is lost, and gets no other task. A restart policy or a schedule
+ * declares that the work can be repeated.
+ */
+export function isLostStep({ view, service }: ServiceState, task: Task): boolean {
+  const { state } = task.status;
+  if (state < TaskState.Starting || state === TaskState.Shutdown || endedByItself(task)) return false;
+  if (state !== TaskState.Orphaned && !isLost(task, view.nodes)) return false;
+  const { condition = 'none' } = service.spec.task.restart ?? {};
+  return condition === 'none' && !isScheduled(service.spec) && isSpared(view, service);
+}
+
+/** Returns why no task follows one that has ended, or is a lost step. */
+export function whyFinal(state: ServiceState, task: Task): string {
+  if (isLostStep(state, task))
+    return 'it is a step whose node was lost, and is not repeated. Check what it has done; "shoal deploy" runs it again';
+  return lacksRestart(state.service)
+    ? 'it has no "restart", so it stays ended, as with Compose. Write "restart: always" if it should keep running, or "restart: on-failure" if it should be tried until it succeeds'
+    : 'the restart policy starts no other task';
 }
 
 /** Returns until when the running tasks of a step are awaited by something that has waited since this time; 0 without any. */
 export function stepsEndAtMs({ view, service, tasks }: ServiceState, sinceMs: number): number {
-  const endOf = (task: Task): number => {
-    const limitMs = stepMsMaxOf(view, service, task);
-    return limitMs && (isJob(service.spec.mode) ? sinceMs : Math.min(sinceMs, task.createdAtMs)) + limitMs;
-  };
+  const limitMs = stepMsMaxOf(view, service);
+  if (limitMs === 0) return 0;
+  const startOf = (task: Task): number =>
+    isJob(service.spec.mode) ? sinceMs : Math.min(sinceMs, task.createdAtMs);
   return tasks
     .filter(({ state, task }) => state >= TaskState.Starting && isActive(task))
-    .reduce((ms, { task }) => Math.max(ms, endOf(task)), 0);
+    .reduce((ms, { task }) => Math.max(ms, startOf(task) + limitMs), 0);
 }
 
 /** Returns these services, and all that they depend on directly or indirectly. */
@@ -93,4 +76,9 @@ export function withPrerequisites(view: StoreView, services: readonly Service[])
     }
   }
   return all;
+}
+
+/** Whether a failure repeats a task that is meant to run once. */
+export function repeatsUnasked(_view: StoreView, service: Service): boolean {
+  return settingsOf(service.spec).runsOnce;
 }

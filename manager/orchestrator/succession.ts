@@ -1,6 +1,6 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { absenceOf } from '#proto/types/conditions.ts';
-import { preStopMsMax, RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
+import { preStopMsMax, STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -10,6 +10,7 @@ import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import { settingsOfTask } from './dependencies/joins.ts';
 import { triesAnotherNode } from './rejections.ts';
+import { isStep, lacksRestart, restartPolicyOf } from './roles.ts';
 import { endsDone } from './rollout/done.ts';
 import type { ServiceState } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot, tasksStillStopping } from './slots.ts';
@@ -40,9 +41,7 @@ export function decideRestart(state: ServiceState, slot: Slot, nowMs: number): R
   if (!keepsSpec(state, slot, ended)) return { kind: 'now', attempt: 0 };
   if (ended.startAfterMs !== undefined && nowMs < ended.startAfterMs)
     return { kind: 'wait', untilMs: ended.startAfterMs };
-  // A task that ends with its machine has not crashed.
-  if (absenceOf(ended.nodeId && state.view.nodes.get(ended.nodeId)) === 'ShuttingDown')
-    return { kind: 'now', attempt: ended.attempt ?? 0 };
+  if (endedWithNode(state, ended)) return { kind: 'now', attempt: ended.attempt ?? 0 };
   // The last attempt always waits for the restart delay, so that a short registry outage cannot use up all attempts.
   const isLast = restarts + 1 === policy.maxAttempts;
   const delayMs = !isLast && triesAnotherNode(state, slot, ended) ? 0 : restartDelayMs(ended, policy);
@@ -62,9 +61,19 @@ function keepsSpec(state: ServiceState, slot: Slot, ended: Task): boolean {
   return next === ended.specVersion || (next === state.service.specVersion && !state.isOutdated(ended));
 }
 
-function policyOf(state: ServiceState, task: Task): Required<RestartPolicy> {
-  const revision = state.view.revision(task.serviceId, task.specVersion);
-  return { ...RESTART_DEFAULTS, ...(revision?.task ?? state.service.spec.task).restart };
+/** A task that ends with its machine has not crashed. */
+function endedWithNode({ view }: ServiceState, { nodeId }: Task): boolean {
+  return absenceOf(nodeId && view.nodes.get(nodeId)) === 'ShuttingDown';
+}
+
+/** Without `restart`, only the end of the program is final. Shoal repeats a failed preparation, and moves a worker. */
+function policyOf(state: ServiceState, ended: Task): Required<RestartPolicy> {
+  const { view, service } = state;
+  const { task } = view.revision(ended.serviceId, ended.specVersion) ?? service.spec;
+  const policy = restartPolicyOf(service, task);
+  const isInterrupted =
+    ended.status.state === TaskState.Rejected || (endedWithNode(state, ended) && !isStep(service));
+  return isInterrupted && lacksRestart(service, task) ? { ...policy, condition: 'on-failure' } : policy;
 }
 
 function asksForRestart({ condition }: Required<RestartPolicy>, ended: Task): boolean {

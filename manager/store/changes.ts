@@ -7,6 +7,7 @@ import type {
   NetworkAttachment,
   NodeDescription,
   NodeStatus,
+  SeenRole,
   Service,
   Stored,
   Task,
@@ -155,6 +156,7 @@ export type Change =
       readonly reason: string;
     }
   | { readonly kind: 'setRebalancing'; readonly serviceId: ServiceId; readonly on: boolean }
+  | { readonly kind: 'setSeenAs'; readonly serviceId: ServiceId; readonly role?: SeenRole }
   | { readonly kind: 'setAsleep'; readonly serviceId: ServiceId; readonly on: boolean }
   | { readonly kind: 'setStopped'; readonly serviceId: ServiceId; readonly on: boolean }
   /**

@@ -2,7 +2,14 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { deploymentStatus } from '#proto/convert/deployment.ts';
 import { ipamConfigs } from '#proto/convert/network.ts';
 import { managerStatus, nodeDescription, nodeRole, nodeSpec, nodeStatus } from '#proto/convert/node.ts';
-import { endpoint, jobSchedule, serviceSpec, updateStatus, verdict } from '#proto/convert/service.ts';
+import {
+  endpoint,
+  jobSchedule,
+  seenRole,
+  serviceSpec,
+  updateStatus,
+  verdict,
+} from '#proto/convert/service.ts';
 import {
   type Converter,
   flag,
@@ -128,6 +135,7 @@ const bodies: Bodies<Kind> = {
   }),
   scaleService: messageConverter('scale service', { serviceId, replicas: uint64, reason: text }),
   setRebalancing: messageConverter('set rebalancing', { serviceId, on: flag }),
+  setSeenAs: messageConverter('set seen role', { serviceId, role: optional(seenRole) }),
   setStopped: messageConverter('set stopped', { serviceId, on: flag }),
   setAsleep: messageConverter('set asleep', { serviceId, on: flag }),
   setJobSchedule: messageConverter('set job schedule', { serviceId, schedule: optional(jobSchedule) }),

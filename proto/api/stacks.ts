@@ -1,4 +1,5 @@
 import type { DeploymentResult, DeploymentStage, ServiceStep } from '../types/deployment.ts';
+import type { Role } from '../types/objects.ts';
 import type { LabelMap, RegistryAuth } from '../types/specs.ts';
 import type { RoutePlan } from './ingress.ts';
 import { operation } from './operation.ts';
@@ -29,13 +30,13 @@ export interface StackJson {
   readonly ExternalVolumes?: readonly string[];
   /** Services of profiles that are not active. Those that the stack has stay as they are, with what they use. */
   readonly Inactive?: readonly string[];
-  /** Services that are done, and not restarted, if their tasks exit with 0 during the deployment. */
+  /** Services without a restart policy that are restarted only if they are servers: they have a port or a route, or listen. */
   readonly MayEnd?: readonly string[];
   /** Services whose order start-first also holds for anonymous volumes, to which two tasks then write. */
   readonly StartsFirst?: readonly string[];
   /** Services without an order that could start first but for their CPU or memory reservations. From their next change on, they do so if there is room. */
   readonly StartsFirstIfRoom?: readonly string[];
-  /** Services that get no requests, as far as their files show. From their next change on, a task stops before its successor starts. */
+  /** Services whose order start-first is only a default, which holds if they are servers. */
   readonly Background?: readonly string[];
   /** The tags of other services are resolved in each deployment. */
   readonly PullPolicies?: readonly PullPolicyJson[];
@@ -124,6 +125,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;
   /** The full names of the services whose containers would get other settings. Absent if there is none. */
   readonly NewContainers?: readonly string[];
+  /** The role of each service that changes, by its full name. Absent for services under Swarm's rules. */
+  readonly Roles?: Readonly<Record<string, Role>>;
   /** The full names of the jobs that would run. */
   readonly Jobs: readonly string[];
   /** The volumes that would be backed up first. Absent if no backup is asked for. */

@@ -7,6 +7,7 @@ import type {
   JobRun,
   JobSchedule,
   Revision,
+  SeenRole,
   Service,
   ServiceScaling,
   ServiceSettings,
@@ -34,6 +35,7 @@ import {
   list,
   messageConverter,
   optional,
+  since,
   text,
   textMap,
   uint64,
@@ -162,6 +164,11 @@ const serviceScaling = messageConverter<ServiceScaling, wire.ServiceScaling>('se
   reason: text,
 });
 
+export const seenRole = since(
+  { release: '0.7.0', what: 'the roles of services' },
+  word<SeenRole>('role of a service', { server: true, step: true }),
+);
+
 export const service = rowConverter<Service, wire.Service>('service', {
   id: id<ServiceId>(),
   spec: serviceSpec,
@@ -180,6 +187,7 @@ export const service = rowConverter<Service, wire.Service>('service', {
   stopped: optional(flag),
   startedAtMs: optional(uint64),
   isConfined: optional(flag),
+  seenAs: optional(seenRole),
 });
 
 export const failedTask = messageConverter<FailedTask, wire.FailedTask>('failed task', {

@@ -58,6 +58,7 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   passesTraffic: optional(flag),
   openPorts: optional(optionalTextList),
   oomKill: optional(oomKill),
+  hasListened: optional(flag),
 });
 
 export const networkAttachments = list(

@@ -15,6 +15,10 @@ export interface TaskLifecycle {
   readonly requiredPorts?: readonly string[];
   /** An exit with 0 is final, so a stop from outside must not look like one. */
   readonly runsOnce?: boolean;
+  /** No task follows this one's end, whatever its exit code. */
+  readonly isNotRestarted?: boolean;
+  /** The service is not known to be a server, so the node reports whether the task listens. */
+  readonly mayListen?: boolean;
   /** The service's ports of loopback addresses, which change without a new task. */
   readonly loopbackPorts?: readonly PortConfig[];
 }

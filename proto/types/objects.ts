@@ -221,7 +221,15 @@ export interface Service extends Stored {
   readonly startedAtMs?: number;
   /** Someone other than an administrator has written one of its specs. It is never cleared. See access/confinement.ts. */
   readonly isConfined?: boolean;
+  /** What its tasks were seen to do, where the spec leaves the role open. See `roleOf`. */
+  readonly seenAs?: SeenRole;
 }
+
+/** See `roleOf`. */
+export type Role = SeenRole | 'worker';
+
+/** `server`: a task has listened on a port. `step`: a task was done with exit code 0. */
+export type SeenRole = 'server' | 'step';
 
 export interface ServiceScaling {
   readonly atMs: number;
@@ -370,6 +378,8 @@ export interface TaskStatus {
   readonly ports?: readonly PortConfig[];
   /** Also present if the task has survived. Release 0.5.0 reports only `fault`. */
   readonly oomKill?: OomKill;
+  /** A process of the task has listened on a port. Its node looks only under `TaskLifecycle.mayListen`. */
+  readonly hasListened?: boolean;
 }
 
 /** The last time that the kernel has killed a process of a container for lack of memory. */

@@ -22,7 +22,8 @@ import type { HealthResult, Probe } from '../execs/health-state.ts';
 import type { Attachment } from '../execs/io.ts';
 import { probeContainer } from '../execs/probes.ts';
 import { runOnce } from '../execs/run-once.ts';
-import { countersOf } from '../execs/usage.ts';
+import { cgroupOf, countersOf } from '../execs/usage.ts';
+import { hasListener } from '../linux/net/own-listeners.ts';
 import { isAlive, signalProcess } from '../linux/processes/process.ts';
 import { requestedSignal, signalNumber } from '../linux/processes/signals.ts';
 import { firstOutput } from '../logs/first-output.ts';
@@ -376,8 +377,12 @@ export class ContainerEngine implements Containers {
     });
   }
 
-  markNotReplaced(idOrName: string): void {
-    this.find(idOrName).isNotReplaced = true;
+  markNotReplaced(idOrName: string, isNotReplaced: boolean): void {
+    this.find(idOrName).isNotReplaced = isNotReplaced;
+  }
+
+  hasListener(id: string): Promise<boolean> {
+    return hasListener(cgroupOf(this.#core, this.find(id)).processes());
   }
 
   counters(id: string): ContainerCounters | undefined {

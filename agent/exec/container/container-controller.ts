@@ -32,6 +32,7 @@ import { ContainerRoutes, type ContainerRoutesModules } from './container-routes
 import { trafficOf } from './container-traffic.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
+import { ListenWatch } from './listen-watch.ts';
 import { reportOomKills } from './oom-reports.ts';
 import { OpenPorts, type OpenPortsModules } from './open-ports.ts';
 import { PortDelivery } from './port-delivery.ts';
@@ -73,6 +74,7 @@ export class ContainerController implements TaskController {
   readonly #health: ContainerHealth;
   readonly #reach: ContainerReach;
   readonly #openPorts: OpenPorts;
+  readonly #listenWatch: ListenWatch;
   readonly #delivery: PortDelivery;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
@@ -89,6 +91,7 @@ export class ContainerController implements TaskController {
     this.#health = new ContainerHealth({ ...modules, lifecycle: () => this.#lifecycle });
     this.#reach = new ContainerReach(context, { ...modules, container: () => this.#container() });
     this.#openPorts = new OpenPorts(context.revision, modules);
+    this.#listenWatch = new ListenWatch(modules, () => this.#lifecycle?.mayListen === true);
     this.#delivery = new PortDelivery(servedPortsOf(context.revision), modules);
     this.traffic = trafficOf(context, modules.containers, () => this.#mustHave().id);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
@@ -161,8 +164,11 @@ export class ContainerController implements TaskController {
 
   /** A new daemon resumes a task with `start` or `wait`, so both call this. */
   #guardRestart(id: string): void {
-    if (this.#context.revision.task.restart?.condition === 'none')
-      this.#modules.containers.markNotReplaced(id);
+    const { condition } = this.#context.revision.task.restart ?? {};
+    this.#modules.containers.markNotReplaced(
+      id,
+      condition === 'none' || this.#lifecycle?.isNotRestarted === true,
+    );
   }
 
   /** Outlasts `start` and `wait`, which are aborted before the task is stopped. */
@@ -262,7 +268,9 @@ export class ContainerController implements TaskController {
     const watching = AbortSignal.any([signal, ended.signal]);
     // A running task gets its rules late after an upgrade. The watch rejects only when the container or the wait has ended.
     this.#hasLifecycle.promise
-      .then(() => this.#openPorts.watch(id, changed, watching))
+      .then(() =>
+        Promise.all([this.#openPorts, this.#listenWatch].map((each) => each.watch(id, changed, watching))),
+      )
       .catch(() => undefined);
     this.#delivery.watch(id, watching).catch(() => undefined);
     reportOomKills(id, this.#modules, changed, watching).catch(() => undefined);
@@ -346,6 +354,8 @@ export class ContainerController implements TaskController {
     this.#lifecycle = lifecycle;
     this.#delivery.add(lifecycle?.loopbackPorts);
     if (lifecycle !== undefined) this.#hasLifecycle.resolve();
+    const container = this.#container();
+    if (container?.state.Running) this.#guardRestart(container.id);
   }
 
   phase(): TaskPhase {
@@ -378,6 +388,7 @@ export class ContainerController implements TaskController {
       ...(oomKill && { oomKill }),
       ...this.#hostPorts(container),
       ...(this.#openPorts.names && { openPorts: this.#openPorts.names }),
+      ...(this.#listenWatch.hasListened && { hasListened: true }),
       // Warnings go into `error`, because Docker's client shows only the state and the error of a task.
       ...(warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
       ...(this.#hooks.preStopFailure && { error: `WARNING: ${this.#hooks.preStopFailure}` }),

@@ -241,7 +241,8 @@ function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const byId = new Map(networks.map((network) => [network.id, network]));
   const { loopbackPorts, runsOnce } = settingsOf({ labels: revision.serviceLabels });
   const { condition = 'any' } = revision.task.restart ?? {};
-  const endsWithSuccess = condition !== 'any' || runsOnce || task.desired === TaskState.Complete;
+  const endsWithSuccess =
+    condition !== 'any' || runsOnce || task.lifecycle?.runsOnce || task.desired === TaskState.Complete;
   return {
     ...(endsWithSuccess && { endsWithSuccess }),
     ...(task.replacesHealthy && { replacesHealthy: true }),

@@ -1,6 +1,7 @@
 import type { StackJson } from '#proto/api/stacks.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { sharesNamespace } from './container.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
 import { given, type Compose as Json } from './json.ts';
 import type { ComposeService } from './model.ts';
@@ -22,14 +23,15 @@ type Subject = Pick<ServiceContext, 'project' | 'name' | 'service'>;
 export function becomesJob({ project, name, service }: Subject): boolean {
   if (service.deploy?.mode?.endsWith('-job')) return true;
   const running = project.running.services.get(serviceNameOf(project, name));
-  const keepsMode = running !== undefined && service.deploy?.mode === undefined && isStep(service);
+  const keepsMode = running !== undefined && service.deploy?.mode === undefined && mayEnd(service);
   return keepsMode ? running.isJob : isAwaitedToComplete(project.model, name);
 }
 
-/** Whether a service is not started again after an exit with 0 in its deployment. */
-function isStep({ restart, deploy }: ComposeService): boolean {
-  if (restart === undefined && deploy === undefined) return true;
-  return /^(no|false|on-failure)/.test(deploy?.restart_policy?.condition ?? restart ?? '');
+/** Whether the file asks for no restart after an exit with 0. */
+function mayEnd({ restart = 'no', deploy }: ComposeService): boolean {
+  return /^(no|false|on-failure)/.test(
+    deploy?.restart_policy ? (deploy.restart_policy.condition ?? '') : restart,
+  );
 }
 
 function modeNameOf(context: Subject): string {
@@ -129,19 +131,23 @@ export function restartPolicyOf(context: ServiceContext): Json | undefined {
   };
 }
 
-/**
- * Returns what the specs cannot tell the manager: which services may end, as Compose runs one without `restart` once, and which
- * have the order start-first from their author instead of by default.
- */
-export function startsOf(project: Project): Pick<StackJson, 'MayEnd' | 'StartsFirst'> {
+/** Returns what the specs cannot tell the manager: which settings the files leave open, and which orders are their author's. */
+export function startsOf(project: Project): Pick<StackJson, 'MayEnd' | 'StartsFirst' | 'Background'> {
   const namesOf = (isChosen: (service: ComposeService) => boolean): string[] =>
     servicesOf(project.model)
       .filter(([name, service]) => isChosen(service) && !becomesJob({ project, name, service }))
       .map(([name]) => serviceNameOf(project, name));
   return {
-    MayEnd: namesOf(({ restart, deploy }) => restart === undefined && deploy === undefined),
+    MayEnd: namesOf(({ restart, deploy }) => restart === undefined && deploy?.restart_policy === undefined),
+    Background: namesOf(leavesOrderOpen),
     StartsFirst: namesOf(({ deploy }) => deploy?.update_config?.order === 'start-first'),
   };
+}
+
+/** A start-first task that shares another's namespaces stays as long as that one, so neither its role nor the room decides. */
+export function leavesOrderOpen({ deploy, network_mode, pid, ipc }: ComposeService): boolean {
+  const joins = [network_mode, pid, ipc].some((mode = '') => sharesNamespace(mode));
+  return !(joins || deploy?.update_config?.order || deploy?.rollback_config?.order);
 }
 
 /** A file with Swarm's restart policy expects Swarm's rule for unhealthy tasks. A new label would stop the run of a job. */

@@ -3,8 +3,6 @@ import { basename } from 'node:path';
 import type { NamedJson, StackJson, StackProblem, UnsetVariableJson } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { asWarning, Findings, type StackWarning } from '#proto/text/deployment-problems.ts';
-import { backgroundServicesOf } from './background/services.ts';
-import { textsBelow } from './background/texts.ts';
 import type { StackBuild } from './builds.ts';
 import { buildsOf } from './builds.ts';
 import { checkKeys, findValues, refuseAt } from './check-keys.ts';
@@ -76,8 +74,7 @@ export async function loadStack(
   const plain = await decrypted.apply(withPreviewObjects(whole, opts, findings), files, findings);
   const { project, uploads } = await projectOf(files, plain, { ...opts, isTracked }, stateOf);
   const variables = new Map([...project.variables, ...decrypted.variables]);
-  const readable = { ...project, variables, decrypted: decrypted.files };
-  const translation = translate(readable);
+  const translation = translate({ ...project, variables, decrypted: decrypted.files });
   if (isTracked) await checkTrackedFiles(project, files, isTracked, findings);
   const ofPreview = isTracked && (await previewSecretsOf(project, files, decrypted, findings));
   if (all.includes(project.stack)) await checkNamedLikeService(project, opts, stateOf);
@@ -92,7 +89,6 @@ export async function loadStack(
       ...translation.stack,
       ...startsOf(project),
       ...ofPreview,
-      Background: backgroundServicesOf(readable, textsBelow),
       Inactive,
       UnsetVariables,
       Directory: project.directory,

@@ -2,9 +2,16 @@ import type { NamedJson } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { checkLogOptions, LOG_DRIVERS } from '#proto/logs/options.ts';
 import { IMAGE_LABEL } from '#proto/types/stacks.ts';
-import { containerOf, hookLabelsOf, sharesNamespace } from './container.ts';
+import { containerOf, hookLabelsOf } from './container.ts';
 import { dependencyLabelOf, joinLabelsOf } from './dependencies.ts';
-import { healthLabelOf, modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
+import {
+  healthLabelOf,
+  leavesOrderOpen,
+  modeOf,
+  placementOf,
+  restartPolicyOf,
+  updateConfigsOf,
+} from './deploy.ts';
 import { devicesOf } from './devices.ts';
 import { filled, type Compose as Json } from './json.ts';
 import { mountsOf } from './mounts.ts';
@@ -80,7 +87,7 @@ export function serviceOf(context: ServiceContext): {
   return {
     spec,
     configs: files.map(({ config }) => config),
-    startsFirstIfRoom: overlaps && reserves && leavesOrderOpen(context),
+    startsFirstIfRoom: overlaps && reserves && leavesOrderOpen(service),
   };
 }
 
@@ -93,12 +100,6 @@ function checkedDataUsesOf(
   const configs = [...dataUsesOf(context, 'configs'), ...files.map(({ use }) => use)];
   checkTargetsFit(context, mounts, [...filePathsOf('secrets', secrets), ...filePathsOf('configs', configs)]);
   return { secrets, configs };
-}
-
-/** A start-first task that shares another's namespaces stays as long as that one, so it could not make room. */
-function leavesOrderOpen({ service: { deploy, network_mode, pid, ipc } }: ServiceContext): boolean {
-  const joins = [network_mode, pid, ipc].some((mode = '') => sharesNamespace(mode));
-  return !(joins || deploy?.update_config?.order || deploy?.rollback_config?.order);
 }
 
 /** A service that is only built has the image name that Compose gives it, as far as that is a valid one. */

@@ -18,7 +18,7 @@ export function migrationRisks(services: readonly ServiceJson[], volumes: readon
     .filter(({ OnNodeLoss, Settings }) => OnNodeLoss === 'empty' && Settings[label] === undefined)
     .map(({ Name }) => Name);
   const specs = services.map(({ Spec }) => decodeBody(serviceSpec, Spec));
-  const restarted = specs.filter(mayGetRunOnce).map(({ name }) => name);
+  const restarted = specs.filter(mayLoseRestarts).map(({ name }) => name);
   return [
     ...warningFor(
       adopted,
@@ -27,8 +27,8 @@ export function migrationRisks(services: readonly ServiceJson[], volumes: readon
     ),
     ...warningFor(
       restarted,
-      'after their next "shoal deploy", these services will not be restarted after exit code 0, unless their file has "restart" or "deploy"',
-      'if a service relies on these restarts, such as a worker with a time limit, write "restart: always"',
+      'after their next "shoal deploy", these services will be restarted only if they listen on a port, or their file has "restart"',
+      'for a service that must keep running, such as a queue worker, write "restart: always"',
     ),
     ...warningFor(
       specs.filter(hasProjectFiles).map(({ name }) => name),
@@ -38,11 +38,13 @@ export function migrationRisks(services: readonly ServiceJson[], volumes: readon
   ];
 }
 
-function mayGetRunOnce(spec: ServiceSpec): boolean {
-  const { runsOnce, loopbackPorts } = settingsOf(spec);
-  const isServer = Boolean(spec.endpoint?.ports?.length || loopbackPorts || routesOf(spec).length);
-  const hasOwnRule = runsOnce || isJob(spec.mode) || spec.task.restart !== undefined;
-  return stackOf(spec.labels) !== undefined && !isServer && !hasOwnRule;
+function mayLoseRestarts(spec: ServiceSpec): boolean {
+  const isServer = Boolean(
+    spec.endpoint?.ports?.length || settingsOf(spec).loopbackPorts || routesOf(spec).length,
+  );
+  return (
+    stackOf(spec.labels) !== undefined && !isServer && !isJob(spec.mode) && spec.task.restart === undefined
+  );
 }
 
 /** Compose names a built image `STACK-SERVICE`, unless the file gives a name. */

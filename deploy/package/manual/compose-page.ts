@@ -142,16 +142,12 @@ a loopback address is refused. Services of the same network need no published po
 - A replica keeps its host name through crashes, moves and updates. Compose changes it in an update.
 - A failed deployment rolls changed services back, and removes new ones, except those that write to a volume.
   [Other exceptions](../reference/first-starts.md#failed-deployments) protect data, too.
-- A service without \`restart\` and \`deploy\` [is done when it exits with 0](../concepts/lifecycle.md#roles), and runs again only when it changes. If it
-  fails, Shoal restarts it as Docker Swarm does. Shoal also restarts a service with a published port or a route if it exits after its deployment.
+- A service's [role](../concepts/lifecycle.md#roles) decides its update order, and whether it is restarted without \`restart\`.
 - An unhealthy task is replaced, [after 5 minutes](../reference/first-starts.md#unhealthy-tasks) if it writes to a volume, and never in its
   [first start](../reference/first-starts.md#first-starts).
 - An image's \`VOLUME\` and an anonymous volume [outlive updates](../guides/updates.md#anonymous-volumes).
 - If another service depends on a service with \`service_completed_successfully\`, the dependency becomes a
   [job](../concepts/services.md#jobs). An existing service keeps its mode if you add or remove such a dependency later.
-- In an update, the new task starts before the old one stops, so that no request fails. The old one stops first if the service has a writable
-  volume or bind, a port with \`mode: host\`, a namespace of the host, devices, \`privileged\`, generic resources or \`max_replicas_per_node\`. Set
-  \`deploy.update_config.order: stop-first\` for a program that must never run twice, such as a scheduler of tasks.
 - If you take over a stack from \`docker stack deploy\`, some tasks are replaced. This affects services with a relative bind mount, and services
   with keys that Docker ignored, such as \`shm_size\`, \`tmpfs\` or \`container_name\`.
 

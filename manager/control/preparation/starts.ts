@@ -1,7 +1,6 @@
 import type { NoticeLevel, StackDanger } from '#proto/api/stacks.ts';
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
-import { sameValue } from '#proto/types/same-value.ts';
-import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { followsCompose, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
@@ -40,10 +39,11 @@ export function prepareStarts(
 ): { readonly services: ServiceSpec[]; readonly dangers: StackDanger[] } {
   const dangers: StackDanger[] = [];
   const services = specs.map((requested) => {
-    const running = view.services.byName(requested.name)?.spec;
+    const service = view.services.byName(requested.name);
+    const running = service?.spec;
     const wanted = withRunningOrigins(requested, running);
     const paths = lastingPathsOf(request, wanted, running);
-    const kept = running && asRunning(request, withoutNewOrigins(wanted, running), running, paths);
+    const kept = service && asRunning(request, withoutNewOrigins(wanted, service.spec), service, paths);
     const outcome = { request, running, paths, spec: kept ?? withLastingVolumes(request, wanted, paths) };
     const tell = (level: NoticeLevel, key: string, messages: readonly string[]): void => {
       for (const text of messages) findings.warn({ service: wanted.name, key }, text, level);
@@ -62,28 +62,25 @@ export function prepareStarts(
 function asRunning(
   request: SpecsRequest,
   wanted: ServiceSpec,
-  running: ServiceSpec,
+  service: Service,
   paths: readonly string[],
 ): ServiceSpec | undefined {
-  const derived = derivedPathsOf(running);
+  const derived = derivedPathsOf(service.spec);
   const spec = withLastingVolumes(
     request,
     wanted,
     paths.filter((path) => derived.includes(path)),
   );
-  const kept = withEquivalentRestart(spec, running);
-  return changesTasks({ spec: running }, kept) ? undefined : kept;
+  const kept = withRestartOfStep(spec, service);
+  return changesTasks(service, kept) ? undefined : kept;
 }
 
-/**
- * Returns the spec with the running restart policy if that has the same effect: under `shoal.run-once`, the condition `any` restarts
- * only after a failure. Another policy would replace the task, and so run a finished step again.
- */
-function withEquivalentRestart(spec: ServiceSpec, { task: { restart } }: ServiceSpec): ServiceSpec {
-  const wanted = { ...RESTART_DEFAULTS, ...spec.task.restart };
-  if (!restart || wanted.condition !== 'any' || !settingsOf(spec).runsOnce) return spec;
-  const isSame = sameValue({ ...RESTART_DEFAULTS, ...restart }, { ...wanted, condition: 'on-failure' });
-  return isSame ? { ...spec, task: { ...spec.task, restart } } : spec;
+/** A step that loses `restart: on-failure` keeps it until its next change. Another policy would run the finished step again. */
+function withRestartOfStep(spec: ServiceSpec, { seenAs, spec: running }: Service): ServiceSpec {
+  const { restart } = running.task;
+  const keeps =
+    seenAs === 'step' && !spec.task.restart && restart?.condition === 'on-failure' && followsCompose(spec);
+  return keeps ? { ...spec, task: { ...spec.task, restart } } : spec;
 }
 
 function notesOfKept({ spec, paths }: Outcome): string[] {

@@ -5,6 +5,7 @@ import { dataMountsOf, secondWriterText } from '#proto/types/dangers.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { dangerAt } from '../../control/acceptance.ts';
 import { pendingSpecsOf } from '../../control/pending-deployments.ts';
 import { volumeMountsOf } from '../../control/preparation/mounts.ts';
@@ -12,8 +13,8 @@ import { isTie } from '../../control/preparation/places/shared-volumes.ts';
 import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
+import { isServer, mayEnd } from '../../orchestrator/roles.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
-import { mayBeScript } from '../../orchestrator/steps.ts';
 import { changesTasks, isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { imageBeforeMove } from '../control/images.ts';
@@ -96,7 +97,10 @@ export function repeatedScripts(after: StoreView, outline: Outline): StackProble
   const message =
     'the removed service is created again, and starts. If it is a migration or seed script, it runs again on the present data: check first that it is safe to repeat';
   return createdServicesOf(after, outline)
-    .filter((service) => spec.restores !== undefined && mayBeScript(after, service))
+    .filter(
+      (service) =>
+        spec.restores !== undefined && !isJob(service.spec.mode) && mayEnd(service) && !isServer(service),
+    )
     .map((service) => problemAt(stack, { service: service.spec.name }, message));
 }
 

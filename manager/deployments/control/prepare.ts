@@ -19,7 +19,6 @@ import { checkIngress } from '../../control/service-networks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
 import { mustMakeWay } from '../plan/conflicts.ts';
-import { withBackgroundOrder } from './background.ts';
 import { withBackups } from './backups.ts';
 import { prepareExpiry } from './expiry.ts';
 import { withFirstStartSpared } from './lifecycle.ts';
@@ -28,6 +27,7 @@ import { warnOfNewerFiles } from './newer-files.ts';
 import { asPreview } from './preview.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import { withOrderByRoom } from './reservations.ts';
+import { withRoleLabel } from './roles.ts';
 import { prepareVersions } from './secrets-and-configs.ts';
 import { checkDependencies, prepareServices, warnOfJoiners } from './services.ts';
 import { keepLabelsSetByHand } from './set-by-hand.ts';
@@ -68,7 +68,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const placed = withPlaces(draft, asPreview(draft, request, storable), staying, request);
   const { services: labelled, keptLabels } = keepLabelsSetByHand(draft, placed);
   const services = labelled.map((each) =>
-    withFirstStartSpared(draft, withBackgroundOrder(draft, request, withOrderByRoom(draft, request, each))),
+    withFirstStartSpared(draft, withRoleLabel(request, withOrderByRoom(draft, request, each))),
   );
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
@@ -83,12 +83,10 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const keepsOthers =
     settings.keepsOthers || services.length < request.services.length || request.undecoded.length > 0;
   const inactive = keepsOthers ? [] : staying.filter((each) => ownerOf(each.spec) === stack);
-  const mayEnd = services.filter(({ name }) => request.mayEnd?.includes(name));
   const spec = {
     ...settings,
     keepsOthers,
     ...(inactive.length > 0 && { inactive: inactive.map((each) => each.spec.name) }),
-    ...(mayEnd.length > 0 && { mayEnd: mayEnd.map(({ name }) => name) }),
     services,
     ...(keptLabels && { keptLabels }),
     networks,

@@ -14,11 +14,11 @@ export interface StackRequest extends SpecsRequest {
   readonly externalVolumes: readonly string[];
   /** The names of the services and other objects that could not be decoded, and so are not in the lists above. */
   readonly undecoded: readonly string[];
-  /** The names of the services that are done if their tasks exit with 0 during the deployment. */
+  /** The names of the services whose file has no restart policy. */
   readonly mayEnd?: readonly string[];
   /** The names of the services that could start first but for their CPU or memory reservations. */
   readonly startsFirstIfRoom?: readonly string[];
-  /** The names of the services that get no requests, and have the order start-first only by default. */
+  /** The names of the services whose file has no update order. */
   readonly background?: readonly string[];
   readonly pullPolicies?: readonly PullPolicyJson[];
   /** The names of the services with a pull policy whose images were found; absent until the images are pinned. */

@@ -11,7 +11,7 @@ import type { StackDraft } from './stack-draft.ts';
  */
 export function withOrderByRoom({ view }: StackDraft, request: StackRequest, spec: ServiceSpec): ServiceSpec {
   const { name, labels, update, rollback } = spec;
-  if (!request.startsFirstIfRoom?.includes(name) || request.background?.includes(name)) return spec;
+  if (!request.startsFirstIfRoom?.includes(name)) return spec;
   if (isJob(spec.mode) || derivedPathsOf(spec).length > 0) return spec;
   const running = view.services.byName(name);
   if (running && isUnchanged(running, spec)) return spec;

@@ -10,7 +10,6 @@ import { withNetworkId } from '../../control/service-networks.ts';
 import { refuseCycle } from '../../orchestrator/dependencies/cycles.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
-import { withRunOnce } from './lifecycle.ts';
 import { ownerOf, ownerText, type StackRequest } from './request.ts';
 import type { Versions } from './secrets-and-configs.ts';
 import type { StackDraft } from './stack-draft.ts';
@@ -27,7 +26,7 @@ export function prepareServices(
   versions: StackVersions,
 ): ServiceSpec[] {
   return request.services
-    .map((spec) => withIds(draft, request, versions, withRunOnce(draft, request, spec)))
+    .map((spec) => withIds(draft, request, versions, spec))
     .filter((spec) => isStorable(draft, spec));
 }
 

@@ -34,11 +34,6 @@ export function wholeSpecOf(
     specs.flatMap((spec) => spec.networks.map((id, at) => [id, spec.networkSpecs?.[at]] as const)),
   );
   const known = [...networks].flatMap(([id, spec]) => (spec ? { id, spec } : []));
-  const mayEnd = services
-    .map(({ name }) => name)
-    .filter((name) =>
-      specs.findLast((spec) => spec.services.some((each) => each.name === name))?.mayEnd?.includes(name),
-    );
   return {
     ...deployment.spec,
     services,
@@ -46,7 +41,6 @@ export function wholeSpecOf(
     networkSpecs: known.map(({ spec }) => spec),
     secrets: lastVersions(view, 'secrets', specs),
     configs: lastVersions(view, 'configs', specs),
-    ...(mayEnd.length > 0 && { mayEnd }),
   };
 }
 

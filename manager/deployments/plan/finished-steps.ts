@@ -1,15 +1,12 @@
 import type { ChangedService } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
-import { hasHealthCheck } from '../../orchestrator/lifecycle.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
+import { isServer } from '../../orchestrator/roles.ts';
 import { isFinishedByRollback, type ServiceState } from '../../orchestrator/service-state.ts';
 import { endedByItself, hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
-import { isServer } from '../../orchestrator/steps.ts';
 import { successorTask } from '../../orchestrator/succession.ts';
 import { changesTasks, haveSameContainers } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
@@ -23,23 +20,19 @@ export function hasFinishedWith(
   spec: ServiceSpec,
   untilMs = Number.POSITIVE_INFINITY,
 ): boolean {
-  if (isJob(spec.mode) || !state.tasks.some((task) => task.state === TaskState.Complete)) return false;
+  if (isJob(spec.mode) || isServer({ ...state.service, spec })) return false;
+  if (!state.tasks.some((task) => task.state === TaskState.Complete)) return false;
   const isEarlier = (task: Task): boolean => task.createdAtMs < untilMs;
   return state.slots.every(({ tasks }) => showsFinish(state, spec, tasks.filter(isEarlier)));
 }
 
-/** A server may exit with 0, too, and a rollback must start it: after a version that does so by mistake, or after its own stop. */
+/** A faulty version of a worker may exit with 0, too, and a rollback must start the one before it. */
 function showsFinish(state: ServiceState, spec: ServiceSpec, tasks: readonly Task[]): boolean {
   const succeeded = tasks.filter((task) => hasSucceeded({ ...state.service, spec }, task));
   const own = tasks.findLast((task) => hasContainersOf(state, task, spec));
   // The history of tasks may be shorter than that of deployments.
   if (own === undefined) return succeeded.length > 1 && tasks.every(endedByItself);
-  return succeeded.includes(own) && (succeeded.at(-1) === tasks.at(-1) || looksLikeStep(spec, own));
-}
-
-function looksLikeStep(spec: ServiceSpec, task: Task): boolean {
-  const runMs = endedAtMs(task) - (runningSinceMs(task) ?? task.createdAtMs);
-  return !isServer(spec) && !hasHealthCheck(spec) && runMs <= settingsOf(spec).updateDeadlineMs;
+  return succeeded.includes(own);
 }
 
 function hasContainersOf({ view }: ServiceState, task: Task, spec: ServiceSpec): boolean {

@@ -11,10 +11,11 @@ import {
   writtenDataOf,
 } from '../../orchestrator/lifecycle.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
+import { isStep } from '../../orchestrator/roles.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { hindersRollback } from './conflicts.ts';
-import { isStep, newService, stopsTasks, workingTasksOf, workMsMaxOf } from './spared.ts';
+import { newService, stopsTasks, workingTasksOf, workMsMaxOf } from './spared.ts';
 import type { StepInput } from './step.ts';
 
 /* Decides which services a rollback leaves in their new version, because they may be filling new data. */
@@ -91,7 +92,7 @@ export function stayingServices(input: StepInput): ReadonlySet<string> {
     .flatMap(({ serviceId }) => presentService(view, serviceId) ?? []);
   const steps = changed
     .flatMap((entry) => newService(input, entry) ?? [])
-    .filter((service) => isStep(service.spec) && workingTasksOf(input, service).length > 0)
+    .filter((service) => isStep(service) && workingTasksOf(input, service).length > 0)
     .filter((service) => !withPrerequisites(view, [service]).isDisjointFrom(new Set(kept)));
   const staying = [...withPrerequisites(view, [...kept, ...steps])].filter(
     (service) => service.spec.name !== failure?.service || kept.includes(service),

@@ -2,6 +2,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { activeOf, hasSucceeded, newestOf, type Slot } from '../../orchestrator/slots.ts';
+import { isLostStep } from '../../orchestrator/steps.ts';
 import { mayStartAtMs, needsRestartDecision, successorTask } from '../../orchestrator/succession.ts';
 import { isReplaceable } from '../../orchestrator/update-progress.ts';
 import type { Change } from '../../store/changes.ts';
@@ -20,7 +21,7 @@ export function restartsOf(state: ServiceState, sinceMs: number): Change[] {
 function maybeRestart(state: ServiceState, slot: Slot, sinceMs: number): Change[] {
   const last = newestOf(slot);
   if (last.createdAtMs >= sinceMs || state.isOutdated(last)) return [];
-  if (needsRestartDecision(slot))
+  if (needsRestartDecision(slot) || isLostStep(state, last))
     return hasSucceeded(state.service, last) ? [] : [successorTask(state, slot, { startFirst: true })];
   const isDelayed =
     activeOf(slot).includes(last) && last.desired === TaskState.Ready && last.startAfterMs !== undefined;

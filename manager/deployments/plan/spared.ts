@@ -1,16 +1,15 @@
 import type { ChangedService, Deployment } from '#proto/types/deployment.ts';
-import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { keepsData } from '../../orchestrator/lifecycle.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isCurrent } from '../../orchestrator/rollout/readiness.ts';
 import { activeOf } from '../../orchestrator/slots.ts';
-import { mayEnd, stepMsMaxOf, stepsEndAtMs, withPrerequisites } from '../../orchestrator/steps.ts';
+import { stepMsMaxOf, stepsEndAtMs, withPrerequisites } from '../../orchestrator/steps.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { StepInput } from './step.ts';
@@ -85,9 +84,5 @@ export function stopsTasks({ before }: ChangedService, service: Service): boolea
 
 export function workMsMaxOf(view: StoreView, service: Service, task: Task): number {
   const mayConvert = !task.attempt && task.status.state < TaskState.Running && keepsData(view, service);
-  return mayConvert ? settingsOf(service.spec).updateDeadlineMs : stepMsMaxOf(view, service, task);
-}
-
-export function isStep(spec: ServiceSpec): boolean {
-  return routesOf(spec).length === 0 && mayEnd(spec);
+  return mayConvert ? settingsOf(service.spec).updateDeadlineMs : stepMsMaxOf(view, service);
 }

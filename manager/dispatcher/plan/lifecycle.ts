@@ -16,6 +16,7 @@ import {
   unhealthyMsMaxOf,
 } from '../../orchestrator/lifecycle.ts';
 import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
+import { isServer, lacksRestart } from '../../orchestrator/roles.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
@@ -34,6 +35,7 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   const unhealthyMsMax = unhealthyMsMaxOf(view, service);
   const { runsOnce, loopbackPorts } = settingsOf(service.spec);
   if (unhealthyMsMax === 0 && !runsOnce && !hasComposeLifecycle(view, service)) return {};
+  const isNotRestarted = lacksRestart(service, view.revision(service.id, task.specVersion)?.task);
   const starts = task.status.state < TaskState.Running;
   const mustListen = starts && followsCompose(service.spec) && !hasLateJoiner(view, service);
   const requiredPorts = mustListen
@@ -44,7 +46,9 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
       ...(unhealthyMsMax !== false && { unhealthyMsMax }),
       ...(starts && isFirstWithData(view, task) && { isFirstStart: true }),
       ...(requiredPorts.length > 0 && { requiredPorts }),
-      ...(runsOnce && { runsOnce }),
+      ...((runsOnce || isNotRestarted) && { runsOnce: true }),
+      ...(isNotRestarted && { isNotRestarted }),
+      ...(mayListen(service) && { mayListen: true }),
       ...(loopbackPorts && {
         loopbackPorts: loopbackPorts.map(({ protocol, targetPort, publishMode }) => ({
           protocol,
@@ -54,6 +58,10 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
       }),
     },
   };
+}
+
+function mayListen(service: Service): boolean {
+  return followsCompose(service.spec) && !isJob(service.spec.mode) && !isServer(service);
 }
 
 /** Returns the task's ports that answered under the version before: by the container's number, or by the published one. */
@@ -109,9 +117,17 @@ function hostPortsOf(view: StoreView, sidecar: Task): PortConfig[] {
 
 /** Whether the running tasks of a service get other rules. */
 export function changesLifecycle(previous: Service | undefined, row: Service | undefined): boolean {
-  const [before, after] = [previous?.spec, row?.spec].map((spec) => {
-    const { unhealthyMsMax, runsOnce, loopbackPorts } = settingsOf(spec);
-    return { unhealthyMsMax, runsOnce, loopbackPorts, followsCompose: followsCompose(spec) };
+  const [before, after] = [previous, row].map((service) => {
+    const { unhealthyMsMax, runsOnce, byRole, loopbackPorts } = settingsOf(service?.spec);
+    const isOfCompose = followsCompose(service?.spec);
+    return {
+      unhealthyMsMax,
+      runsOnce,
+      byRole,
+      loopbackPorts,
+      isOfCompose,
+      mayListen: service && mayListen(service),
+    };
   });
   return !sameValue(before, after);
 }

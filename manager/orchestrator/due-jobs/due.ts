@@ -11,11 +11,11 @@ import { rewindsWithout } from '#proto/types/volumes/replacements.ts';
 import type { Replacement, Rewind, Volume } from '#proto/types/volumes/volume.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { resultOfRun } from '../jobs.ts';
+import { mayEnd } from '../roles.ts';
 import type { ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { hasSucceeded, newestOf } from '../slots.ts';
 import { isOfShoalDeploy, stackOf } from '../stacks.ts';
-import { mayEnd } from '../steps.ts';
 import { dataOfSlots, sourcesOf } from './sources.ts';
 
 /* A job of `shoal deploy`, or a service that has exited with 0, is due again when its data has gone back to before its run. */
@@ -41,7 +41,7 @@ export function lostRunOf(
   const { known, guessed } = sourcesOf(view, service);
   const losses = [...known, ...guessed].flatMap((source) => {
     // Outside a deployment, the restart policy would start any other service again and again.
-    const mayRepeat = known.includes(source) && stackOf(source) === stackOf(service) && mayEnd(service.spec);
+    const mayRepeat = known.includes(source) && stackOf(source) === stackOf(service) && mayEnd(service);
     const ofSlots = dataOfSlots(view, source).map((volumes) =>
       volumes.flatMap((volume) => lossIn(state, volume.id, replacementOf(volume), mayRepeat) ?? []),
     );

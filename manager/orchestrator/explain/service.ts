@@ -11,7 +11,7 @@ import type { StoreView } from '../../store/view.ts';
 import { scalingView } from '../autoscale/view.ts';
 import { openCanaryOf, ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
-import { finishesUntilMs } from '../steps.ts';
+import { isFinishing } from '../steps.ts';
 import { explainSlot, isFinal, shownTask } from './task-reason.ts';
 import { explainVolumes } from './volumes.ts';
 
@@ -34,7 +34,7 @@ export function explainService(
       ...(task.nodeId && { Node: nameOf(node, task) }),
       Reason: typeof found === 'string' ? found : explainSlot(state, slot, found),
       ...(isFinal(state, slot) && { Final: true }),
-      ...finishingView(finishesUntilMs(state, task), nowMs),
+      ...(isFinishing(state, task) && FINISHING),
     };
   };
   return {
@@ -76,14 +76,7 @@ function memoryView({ demand, fitting }: NodeFilterResult): Pick<ServiceExplanat
   };
 }
 
-function finishingView(
-  untilMs: number,
-  nowMs: number,
-): Pick<TaskExplanation, 'Reason' | 'Finishing'> | undefined {
-  if (untilMs <= nowMs) return undefined;
-  const time = new Date(untilMs).toISOString().slice(11, 19);
-  return { Reason: `it may finish on its drained node until ${time} UTC`, Finishing: true };
-}
+const FINISHING = { Reason: 'it is a step, and finishes on its drained node', Finishing: true } as const;
 
 function canariesOf(state: ServiceState): string[] {
   return state.slots

@@ -17,6 +17,7 @@ import {
   newestOf,
   type Slot,
 } from '../slots.ts';
+import { isLostStep, whyFinal } from '../steps.ts';
 import { decideRestart } from '../succession.ts';
 import { isReplaceable } from '../update-progress.ts';
 import { ASLEEP, STOPPED } from '../updates/shown-status.ts';
@@ -69,6 +70,7 @@ export function shownErrorOf(view: StoreView, task: Task): string | undefined {
 
 /** Whether the shown task of a slot has ended, and the restart policy starts no other. */
 export function isFinal(state: ServiceState, slot: Slot): boolean {
+  if (isLostStep(state, shownTask(slot))) return true;
   return endedByItself(shownTask(slot)) && decideRestart(state, slot, 0).kind === 'never';
 }
 
@@ -76,7 +78,7 @@ function endReason(state: ServiceState, slot: Slot, task: Task): string {
   const { status } = task;
   if (status.state === TaskState.Complete && isJob(state.service.spec.mode)) return 'has completed';
   const end = status.error ?? status.message;
-  if (isFinal(state, slot)) return `${end}; the restart policy starts no other task`;
+  if (isFinal(state, slot)) return `${end}; ${whyFinal(state, task)}`;
   if (!isReplaceable(state, slot)) return `${end}; its node takes no task of this service now`;
   return `${end}; no other task has been created yet`;
 }

@@ -5,7 +5,7 @@ import { peerDownText, peerStatesOf } from '../dependencies/peers.ts';
 import { isInFirstStart } from '../lifecycle.ts';
 import { ServiceState, updateConfigOf } from '../service-state.ts';
 import { activeOf, isUnplaced, nodeNameOf, type Slot } from '../slots.ts';
-import { finishesUntilMs } from '../steps.ts';
+import { isFinishing } from '../steps.ts';
 import { downText, downUntilMs, inMoveUntilMs, taskToKeep } from '../update-progress.ts';
 
 /* What the steps of a reboot wait for. Each function returns the reason, or undefined. */
@@ -46,7 +46,7 @@ function whyQuorumNeeds({ nodes }: StoreView, { id, manager }: Node): string | u
 /** Whether the tasks without data have ended, and their successors run. A task for which no other node is found stays. */
 export function whyNotLeft(view: StoreView, node: Node, nowMs: number): string | undefined {
   return firstOf(servicesOn(view, node), (state) => {
-    if (state.tasks.some((each) => each.nodeId === node.id && finishesUntilMs(state, each.task) > nowMs))
+    if (state.tasks.some((each) => each.nodeId === node.id && isFinishing(state, each.task)))
       return `a task of ${state.service.spec.name} is left to finish`;
     const isLeaving = (slot: Slot): boolean => {
       const successor = taskToKeep(state, slot);

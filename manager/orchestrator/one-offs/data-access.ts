@@ -1,12 +1,12 @@
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { type ContainerSpec, isJob, type Mount, type TaskSpec } from '#proto/types/specs.ts';
+import type { ContainerSpec, Mount, TaskSpec } from '#proto/types/specs.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hasComposeLifecycle } from '../lifecycle.ts';
-import { hasSucceeded } from '../slots.ts';
+import { isStep } from '../roles.ts';
 import { hasWriter } from '../volumes/writers.ts';
 
 /* Decides whether a one-off task may write to data that is in use. A database's lock file does not stop a second server in another container. */
@@ -24,7 +24,7 @@ export function dataAccessOf(view: StoreView, service: Service, container: Conta
   const mounts = (container.mounts ?? []).filter(({ readOnly }) => !readOnly);
   const volumes = mounts.flatMap((mount) => busyVolumeOf(view, service, mount));
   const isOfCompose = hasComposeLifecycle(view, service);
-  if (isOfCompose && (isStep(view, service) || runsOtherCommand(container, spec.task.container)))
+  if (isOfCompose && (isStep(service) || runsOtherCommand(container, spec.task.container)))
     return { readOnly: new Map(), overlaps: volumes.length > 0 };
   const stop = `stop that task first, as with "shoal service scale ${spec.name}=0"`;
   const remedy = isOfCompose
@@ -34,13 +34,6 @@ export function dataAccessOf(view: StoreView, service: Service, container: Conta
   const warningOf = (what: string): string =>
     `${what} is read-only for this command, because a task writes to it. To write, ${remedy}`;
   return { readOnly: new Map(busy.map(({ mount, what }) => [mount, warningOf(what)])), overlaps: false };
-}
-
-/** Whether the service's own command is no server: it is a job, or has finished. */
-function isStep(view: StoreView, service: Service): boolean {
-  if (isJob(service.spec.mode)) return true;
-  const tasks = view.tasks.byService(service.id);
-  return !tasks.some(isActive) && tasks.some((task) => hasSucceeded(service, task));
 }
 
 /** The entrypoints of official images pass options without a command to their server. */

@@ -93,6 +93,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   unhealthyMsMax: allowed,
   qos: allowed,
   runsOnce: allowed,
+  byRole: allowed,
   accepts: allowed,
   testSchedule: allowed,
   testCheck: allowed,

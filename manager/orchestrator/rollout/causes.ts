@@ -6,12 +6,15 @@ import { lostHostText } from '../dependencies/lost-hosts.ts';
 import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
 import type { ServiceState } from '../service-state.ts';
 import { endedByItself, nodeNameOf, taskNameOf } from '../slots.ts';
+import { isLostStep } from '../steps.ts';
 
 /* Puts the failures of tasks into words. */
 
 /** Returns the cause for a task that has ended by itself, or has missed the deadline of an update. */
 export function causeOfFailure(state: ServiceState, task: Task): RolloutCause {
   const end = endOf(task);
+  if (isLostStep(state, task))
+    return causeOf(state, task, 'task-ended', 'was lost with its node, and may have done a part of its work');
   if (!endedByItself(task)) {
     const limit = settingsOf(state.service.spec).updateDeadlineMs / 1_000;
     return causeOf(state, task, 'not-ready', `was not healthy within ${limit} s: ${end}`);

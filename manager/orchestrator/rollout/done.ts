@@ -1,34 +1,21 @@
-import type { Deployment } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { compareAge, isActive, slotKeyOf } from '#scheduler/slots.ts';
+import { lacksRestart } from '../roles.ts';
 import type { ServiceState } from '../service-state.ts';
 import { activeOf, endedByItself, hasSucceeded, isDone } from '../slots.ts';
-import { isBeingDeployed, stackOf } from '../stacks.ts';
+import { isBeingDeployed } from '../stacks.ts';
 
 /**
- * Whether a task is done, or is about to be marked so: it has exited with 0 and its service runs once, or is being changed
- * by a deployment that allows this. The mark is the desired state Complete, which outlasts the deployment.
+ * Whether a task is done, or is about to be marked so: it has exited with 0, and its service runs once or has no `restart`. The mark
+ * is the desired state Complete, which outlasts a change of the service.
  */
 export function endsDone(state: ServiceState, task: Task): boolean {
   if (task.status.state !== TaskState.Complete || isAskedToStop(task)) return false;
   if (isDone(task)) return true;
-  const { view, service } = state;
-  if (settingsOf(service.spec).runsOnce && !state.isOutdated(task)) return true;
-  const stack = view.deployments.unfinished.size === 0 ? undefined : stackOf(service);
-  if (stack === undefined || state.isOutdated(task)) return false;
-  const deployment = view.deployments
-    .unfinishedOf(stack)
-    .find(({ status }) => status.changed.some(({ serviceId }) => serviceId === service.id));
-  return deployment !== undefined && mayEndIn(state, deployment).includes(service.spec.name);
-}
-
-/** A deployment that goes back restores the services of the last successful one. */
-function mayEndIn({ view }: ServiceState, { stack, spec, status }: Deployment): readonly string[] {
-  if (status.stage !== 'going-back') return spec.mayEnd ?? [];
-  const good = view.deployments.byStack(stack).findLast((each) => each.status.result === 'succeeded');
-  return [...(spec.mayEnd ?? []), ...(good?.spec.mayEnd ?? [])];
+  const { service } = state;
+  return (settingsOf(service.spec).runsOnce || lacksRestart(service)) && !state.isOutdated(task);
 }
 
 /** For a deployment, as for Compose, a task that exits with 0 and is not restarted has succeeded. For Swarm it has failed. */

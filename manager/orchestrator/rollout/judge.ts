@@ -11,7 +11,8 @@ import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { compareAge, endedAtMs, isActive, slotKeyOf, watchedSinceMs } from '#scheduler/slots.ts';
 import type { ReconcileContext } from '../controller.ts';
 import { endpointWaitOf } from '../endpoints.ts';
-import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
+import { isInFirstStart, isUnhealthy, keepsData } from '../lifecycle.ts';
+import { lacksRestart, roleOf } from '../roles.ts';
 import type { ServiceState } from '../service-state.ts';
 import {
   activeOf,
@@ -24,6 +25,7 @@ import {
   taskNameOf,
   tasksStillStopping,
 } from '../slots.ts';
+import { isLostStep } from '../steps.ts';
 import { decideRestart } from '../succession.ts';
 import { overdueAtMs, taskToKeep } from '../update-progress.ts';
 import { causeOfDelay, causeOfFailure } from './causes.ts';
@@ -182,6 +184,8 @@ function limitsOf(state: ServiceState, policy: RolloutPolicy, nowMs: number): Li
  */
 function startLimitOf(state: ServiceState, policy: RolloutPolicy, slot: Slot, task: Task): Limit {
   const limit = { atMs: startsByMs(state, slot, task), cause: () => causeOfDelay(state, task) };
+  if (staysUnhealthy(state, task) && task.updatedAtMs >= (policy.answeredFromMs ?? 0))
+    return { ...limit, atMs: 0 };
   if (!isInFirstStart(state.view, task)) return limit;
   if (task.createdAtMs < policy.sinceMs)
     return { ...limit, atMs: Math.max(limit.atMs, state.deadlineOf(policy.sinceMs)) };
@@ -191,6 +195,13 @@ function startLimitOf(state: ServiceState, policy: RolloutPolicy, slot: Slot, ta
   return endsRollout ? { ...limit, atMs: 0 } : limit;
 }
 
+/** A worker without `restart` is not stopped when it is unhealthy. A step may have inherited a check that it cannot pass. */
+function staysUnhealthy({ view, service }: ServiceState, task: Task): boolean {
+  return (
+    isUnhealthy(task) && lacksRestart(service) && !keepsData(view, service) && roleOf(service) === 'worker'
+  );
+}
+
 /** Returns the last failed task of a slot that cannot be expected to run. */
 function hopelessTaskOf(
   state: ServiceState,
@@ -198,6 +209,7 @@ function hopelessTaskOf(
   slot: Slot,
   nowMs: number,
 ): Task | undefined {
+  if (policy.includes(newestOf(slot)) && isLostStep(state, newestOf(slot))) return newestOf(slot);
   const failed = slot.tasks.filter((task) => isFailure(state, policy, task, nowMs));
   const last = failed.at(-1);
   if (last === undefined) return undefined;

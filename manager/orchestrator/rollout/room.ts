@@ -3,10 +3,10 @@ import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { compareAge, type SlotKey } from '#scheduler/slots.ts';
+import { mayEnd } from '../roles.ts';
 import { currentUpdateOf, type ServiceState } from '../service-state.ts';
 import { activeOf, isUnplaced, newestOf, type Slot, tasksStillStopping } from '../slots.ts';
 import { isBeingDeployed } from '../stacks.ts';
-import { mayEnd } from '../steps.ts';
 
 /* A rollout leaves replicas without a node behind, as long as no fewer replicas have a node than before it. */
 
@@ -67,7 +67,7 @@ const waitingKeysOf = memoize(new WeakMap<ServiceState, (count: number) => Set<S
 function leastPlacedOf({ view, service, slotKeys }: ServiceState): number {
   const update = currentUpdateOf(service);
   const isDeployed = isBeingDeployed(view, service);
-  const least = isDeployed && update?.placedBefore === 0 && !mayEnd(service.spec) ? 0 : 1;
+  const least = isDeployed && update?.placedBefore === 0 && !mayEnd(service) ? 0 : 1;
   if (update === undefined || update.completedAtMs !== undefined) return isDeployed ? least : slotKeys.length;
   return Math.max(least, update.placedBefore ?? slotKeys.length);
 }

@@ -1,11 +1,10 @@
 import type { Service } from '#proto/types/objects.ts';
 import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { Dependency } from '#proto/types/settings/value-types.ts';
-import { isJob } from '#proto/types/specs.ts';
 import { fullNamesOf } from '#proto/types/stacks.ts';
-import { TaskState } from '#proto/types/states.ts';
 import type { TestRun } from '#proto/types/volumes/restore-test.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
+import { isStep } from '../../orchestrator/roles.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { usesOf } from '../../orchestrator/volumes/uses.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -35,7 +34,8 @@ export function servicesToStart(test: Test): Service[] {
 /** Returns the servers that write to the volumes or load their dumps. One that is scaled to 0 counts only if no other does. */
 export function ownersOf(original: Original, volumes: readonly string[]): Service[] {
   const { view, stack } = original;
-  const servers = servicesOfStack(view, stack).filter((service) => !isStep(original, service));
+  // A test starts no step: a migration would make an empty database look good.
+  const servers = servicesOfStack(view, stack).filter((service) => !isStep(service));
   const owners = volumes.flatMap((name) => {
     const all = servers.filter((service) => owns(view, service, name));
     const running = all.filter(({ spec: { mode } }) => mode.kind === 'replicated' && mode.replicas > 0);
@@ -54,22 +54,6 @@ function owns(view: StoreView, { id, spec }: Service, name: string): boolean {
   return !use.mount.readOnly || Boolean(loads);
 }
 
-/** Whether a service runs to its end. A test starts none of these: a migration would make an empty database look good. */
-function isStep({ view, stack }: Original, { id, spec, asleep }: Service): boolean {
-  const awaitsEnd = ({ condition, fullNames }: Dependency): boolean =>
-    condition === 'completed' && fullNames.includes(spec.name);
-  const tasks = view.tasks.lazyByService(id);
-  const hasEnded =
-    !asleep &&
-    (settingsOf(spec).runsOnce || tasks.some(({ state }) => state === TaskState.Complete)) &&
-    tasks.every(({ state }) => state > TaskState.Running);
-  return (
-    isJob(spec.mode) ||
-    hasEnded ||
-    servicesOfStack(view, stack).some((other) => settingsOf(other.spec).dependsOn?.some(awaitsEnd))
-  );
-}
-
 /** Returns the servers of the stack on which a service depends, also through steps such as migrations. */
 export function dependenciesOf(original: Original, service: Service): Map<Service, Dependency['condition']> {
   const servers = new Map<Service, Dependency['condition']>();
@@ -78,7 +62,7 @@ export function dependenciesOf(original: Original, service: Service): Map<Servic
     for (const { fullNames, condition } of settingsOf(spec).dependsOn ?? []) {
       const other = findMember(original, fullNames);
       if (other === undefined) continue;
-      if (isStep(original, other)) dependents.add(other);
+      if (isStep(other)) dependents.add(other);
       else if (servers.get(other) !== 'healthy') servers.set(other, condition);
     }
   return servers;

@@ -141,6 +141,13 @@ export function setRebalancing(writer: Writer, { serviceId, on }: ChangeOf<'setR
   writer.put('service', on ? { ...rest, rebalancing: true } : rest);
 }
 
+export function setSeenAs(writer: Writer, { serviceId, role }: ChangeOf<'setSeenAs'>): void {
+  const service = writer.get('service', serviceId);
+  if (service === undefined || service.seenAs === role) return;
+  const { seenAs: _, ...rest } = service;
+  writer.put('service', role ? { ...rest, seenAs: role } : rest);
+}
+
 export function setAsleep(writer: Writer, { serviceId, on }: ChangeOf<'setAsleep'>): void {
   const service = writer.get('service', serviceId);
   if (service === undefined || (service.asleep ?? false) === on) return;

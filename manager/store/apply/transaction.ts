@@ -22,6 +22,7 @@ import {
   scaleService,
   setAsleep,
   setRebalancing,
+  setSeenAs,
   setStopped,
   setUpdateStatus,
 } from './services.ts';
@@ -89,6 +90,7 @@ const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: Chang
   annotateSpec,
   scaleService,
   setRebalancing,
+  setSeenAs,
   setAsleep,
   setStopped,
   setJobSchedule,

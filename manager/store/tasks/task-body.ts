@@ -49,6 +49,7 @@ const ALL_PLACED: AllPlaced<
     | 'passesTraffic'
     | 'openPorts'
     | 'oomKill'
+    | 'hasListened'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
   AllPlaced<NetworkAttachment, 'networkId' | 'addresses' | 'aliases'> = true;
@@ -75,6 +76,9 @@ const FLAGS = {
   fault: 32_768,
   passesTraffic: 65_536,
   failsTraffic: 131_072,
+  hasListened: 262_144,
+  /** `hasListened` is present and false. */
+  hasNotListened: 524_288,
 } as const;
 
 const CONTAINER_ID_BYTES = 32;
@@ -124,6 +128,7 @@ function flagsOf({ status, attempt, startAfterMs, leavingVersion, released, join
     (status.passesTraffic === undefined
       ? 0
       : FLAGS[status.passesTraffic ? 'passesTraffic' : 'failsTraffic']) +
+    (status.hasListened === undefined ? 0 : FLAGS[status.hasListened ? 'hasListened' : 'hasNotListened']) +
     (attempt === undefined ? 0 : FLAGS.attempt) +
     (startAfterMs === undefined ? 0 : FLAGS.startAfter) +
     (leavingVersion === undefined ? 0 : FLAGS.leavingVersion) +
@@ -245,7 +250,9 @@ export function decodeTask(
   if (flags & FLAGS.imagePorts) status.imagePorts = readCounts();
   if (flags & FLAGS.joinedTask) task.joinedTaskId = reader.text() as TaskId;
   if (flags & FLAGS.fault) status.fault = reader.text() as TaskFault;
-  if (flags >= FLAGS.passesTraffic) status.passesTraffic = (flags & FLAGS.passesTraffic) !== 0;
+  if (flags & (FLAGS.passesTraffic | FLAGS.failsTraffic))
+    status.passesTraffic = (flags & FLAGS.passesTraffic) !== 0;
+  if (flags >= FLAGS.hasListened) status.hasListened = (flags & FLAGS.hasListened) !== 0;
   if (reader.skip(0) < at + length) Object.assign(status, readEnd(at + length, strings));
   Object.freeze(status);
   return Object.freeze(task);

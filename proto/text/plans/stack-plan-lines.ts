@@ -22,6 +22,7 @@ export function changeLines(plan: StackPlanView): string[] {
     ...Objects.map(objectLine),
     ...Services.flatMap((service) => serviceLines(service, plan)),
     ...Jobs.filter((name) => !listed.has(name)).map((name) => `job ${name}: run`),
+    ...rolesLine(plan.Roles ?? {}),
     ...Routes.filter(({ Action }) => Action !== 'none').map(routeLine),
     ...Volumes.map((volume) => volumeLine(volume)),
     ...(plan.Places ?? []),
@@ -37,6 +38,14 @@ export function changeLines(plan: StackPlanView): string[] {
 export function expiryLine(nanoseconds: number): string {
   if (nanoseconds === 0) return 'the stack no longer expires';
   return `the stack expires in ${formatDurationOrDays(nanoseconds / 1e6)}, with its volumes, unless it is deployed again`;
+}
+
+function rolesLine(roles: NonNullable<StackPlanView['Roles']>): string[] {
+  const groups = Map.groupBy(Object.keys(roles), (name) => roles[name]);
+  const parts = [...groups].map(
+    ([role, names]) => `${role}${names.length > 1 ? 's' : ''} ${names.join(', ')}`,
+  );
+  return parts.length === 0 ? [] : [`roles: ${parts.sort().join('; ')}`];
 }
 
 function routeLine({ Address, Service, Action, From }: RoutePlan): string {

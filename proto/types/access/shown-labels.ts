@@ -32,7 +32,7 @@ const SHOWN: ReadonlySet<string> = new Set([
     ['schedule', 'timeZone', 'concurrency', 'runDeadlineMs', 'suspended'],
     ['dependsOn', 'deployRun', 'deployBackup', 'oneOffOf', 'oneOffOverlaps'],
     ['apiRole', 'apiProjects', 'isApiReadOnly', 'trafficCheckEveryMs', 'joins', 'joinedNamespaces'],
-    ['lifecycle', 'unhealthyMsMax', 'qos', 'runsOnce', 'accepts', 'testSchedule', 'testTimeoutMs'],
+    ['lifecycle', 'unhealthyMsMax', 'qos', 'runsOnce', 'byRole', 'accepts', 'testSchedule', 'testTimeoutMs'],
   ),
   ...labelsOf(
     ROUTE_SETTINGS,

@@ -25,7 +25,13 @@ export const LIFECYCLE_SETTINGS = {
     label: 'shoal.run-once',
     type: BOOLEAN,
     fallback: 'false',
-    help: 'A task that exits with 0 is done, whatever its restart policy. `shoal deploy` sets this for a service without `restart` that is not a server.',
+    help: 'A task that exits with 0 is done, whatever its restart policy.',
+    modes: ['replicated', 'global'],
+  },
+  byRole: {
+    label: 'shoal.by-role',
+    type: someOf('restart', 'order'),
+    help: "The service's [role](../concepts/lifecycle.md#roles) decides about restarts or the update order, if the service has no setting for them. `shoal deploy` sets this.",
     modes: ['replicated', 'global'],
   },
   accepts: {

@@ -218,6 +218,9 @@ const otherChanges: fc.Arbitrary<Change>[] = [
     .tuple(serviceId, maybe({ deployment: count, withoutRun: flag, update: anyUpdateStatus }))
     .map(([id, rest]) => ({ kind: 'annotateSpec', serviceId: id, ...rest })),
   fc.tuple(serviceId, flag).map(([id, on]) => ({ kind: 'setRebalancing', serviceId: id, on })),
+  fc
+    .tuple(serviceId, maybe({ role: fc.constantFrom('server', 'step') }))
+    .map(([id, rest]) => ({ kind: 'setSeenAs', serviceId: id, ...rest })),
   fc.tuple(serviceId, flag).map(([id, on]) => ({ kind: 'setAsleep', serviceId: id, on })),
   fc.tuple(serviceId, flag).map(([id, on]) => ({ kind: 'setStopped', serviceId: id, on })),
   fc

@@ -17,6 +17,7 @@ export interface SocketRow {
   readonly state: number;
   /** Received bytes that the program has not read yet. */
   readonly unreadBytes: number;
+  readonly inode: number;
 }
 
 export interface InboundConnections {
@@ -51,7 +52,7 @@ export function inboundConnections(
 const ASSOCIATION_ESTABLISHED = 3;
 
 /** Parses the rows of /proc/net/sctp/assocs (net/sctp/proc.c). */
-export function parseAssociations(text: string): Omit<SocketRow, 'address' | 'remoteAddress'>[] {
+export function parseAssociations(text: string): Omit<SocketRow, 'address' | 'remoteAddress' | 'inode'>[] {
   return text
     .split('\n')
     .slice(1)
@@ -149,9 +150,9 @@ export function socketAddress6(address: string, port: number): Buffer {
   return bytes;
 }
 
-/** Columns: number, local address and port, remote address and port, state, bytes to send and to read. */
+/** Columns: number, local address and port, remote address and port, state, bytes to send and to read, four others, inode. */
 const SOCKET_ROW =
-  /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) ([0-9A-F]+):[0-9A-F]{4} ([0-9A-F]{2}) [0-9A-F]+:([0-9A-F]+)/gm;
+  /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) ([0-9A-F]+):[0-9A-F]{4} ([0-9A-F]{2}) [0-9A-F]+:([0-9A-F]+)(?: +\S+){4} +(\d+)/gm;
 
 function socketRows(pid: Pid, file: string): SocketRow[] {
   return parseSockets(maybeReadText(`/proc/${pid}/net/${file}`) ?? '');
@@ -159,12 +160,13 @@ function socketRows(pid: Pid, file: string): SocketRow[] {
 
 /** Parses the rows of /proc/net/tcp, udp, tcp6 and udp6. */
 export function parseSockets(text: string): SocketRow[] {
-  return [...text.matchAll(SOCKET_ROW)].map(([, address, port, remote, state, unread]) => ({
+  return [...text.matchAll(SOCKET_ROW)].map(([, address, port, remote, state, unread, inode]) => ({
     address: readable(address as string),
     port: Number.parseInt(port as string, 16),
     remoteAddress: readable(remote as string),
     state: Number.parseInt(state as string, 16),
     unreadBytes: Number.parseInt(unread as string, 16),
+    inode: Number(inode),
   }));
 }
 

@@ -8,6 +8,7 @@ import { UNPLACED_MS_MAX } from '../../../orchestrator/rollout/judge.ts';
 import { refusingTasksOf, unhealthyTasksOf } from '../../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import { endedByItself, isLost, taskNameOf } from '../../../orchestrator/slots.ts';
+import { isLostStep, whyFinal } from '../../../orchestrator/steps.ts';
 import { lastStartMsOf } from '../../../orchestrator/stops.ts';
 import { nodeKey, type ProblemContext, serviceSubject } from './context.ts';
 import {
@@ -29,9 +30,6 @@ const ERRORS_OF_LOSS_MS = 2 * 60_000;
 
 /** While a database changes its primary, no task passes. */
 const ELECTION_MS_MAX = 15_000;
-
-const REPEATED_STEP =
-  'each restart repeats its work: for a step that must not run twice, write restart: "no"';
 
 /** Returns the problems of a service that is no job. */
 export function serviceProblems(state: ServiceState, context: ProblemContext): Problem[] {
@@ -104,10 +102,7 @@ function fateOfUnhealthy({ view, service }: ServiceState, task: Task): string {
     : `its task is replaced if that lasts ${limitMs / 1_000} s`;
 }
 
-function crashLoopProblem(
-  state: ServiceState,
-  { task, sinceMs, restarts, isRepeatedStep }: CrashLoop,
-): Problem {
+function crashLoopProblem(state: ServiceState, { task, sinceMs, restarts }: CrashLoop): Problem {
   const { view, service } = state;
   const { name } = service.spec;
   return {
@@ -115,7 +110,7 @@ function crashLoopProblem(
     ...(sinceMs !== undefined && { sinceMs }),
     subject: serviceSubject(view, service),
     summary: `service ${name} keeps failing: ${restarts} restart${restarts === 1 ? '' : 's'}`,
-    cause: `${taskText(state, task)}${isRepeatedStep ? `; ${REPEATED_STEP}` : ''}`,
+    cause: taskText(state, task),
     next: nextAfterFailure(state, task),
   };
 }
@@ -125,7 +120,7 @@ export function vacancyProblem(state: ServiceState, { task, sinceMs, causedBy }:
   const { view, service } = state;
   const { name } = service.spec;
   const { running, desired } = taskCounts(view, view.nodes, service);
-  const end = endedByItself(task) ? '; the restart policy starts no other task' : '';
+  const end = endedByItself(task) || isLostStep(state, task) ? `; ${whyFinal(state, task)}` : '';
   return {
     ...{ key: `tasks/${service.id}`, kind: 'too-few-tasks', sinceMs },
     level: running === 0 ? 'error' : 'warning',

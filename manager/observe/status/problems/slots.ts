@@ -1,11 +1,14 @@
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import { lostHostText } from '../../../orchestrator/dependencies/lost-hosts.ts';
 import { waitOfFirstTasks } from '../../../orchestrator/dependencies/waiting.ts';
 import { shownTask } from '../../../orchestrator/explain/task-reason.ts';
+import { writtenDataOf } from '../../../orchestrator/lifecycle.ts';
+import { isServer, lacksRestart } from '../../../orchestrator/roles.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import {
   endedByItself,
@@ -16,7 +19,7 @@ import {
   newestOf,
   type Slot,
 } from '../../../orchestrator/slots.ts';
-import { repeatsUnasked } from '../../../orchestrator/steps.ts';
+import { servicesOfStack, stackOf } from '../../../orchestrator/stacks.ts';
 import { decideRestart } from '../../../orchestrator/succession.ts';
 import { isReplaceable } from '../../../orchestrator/update-progress.ts';
 import { obstacleKeyOf } from './nodes.ts';
@@ -44,8 +47,6 @@ export interface CrashLoop extends Pick<SlotFault, 'task'> {
   /** Undefined if the first failure has left the task history. */
   readonly sinceMs: number | undefined;
   readonly restarts: number;
-  /** Each restart may write the same data again, so the first one counts. */
-  readonly isRepeatedStep: boolean;
 }
 
 export interface Vacancy extends SlotFault {
@@ -68,11 +69,10 @@ export function crashLoopOf(state: ServiceState, slot: Slot, nowMs: number): Cra
   const { service } = state;
   const newest = newestOf(slot);
   const { attempt: restarts = 0 } = newest;
-  const isRepeatedStep = restarts > 0 && slot.tasks.some(hasGivenUp) && repeatsUnasked(state.view, service);
-  if ((restarts < FAILURES_MIN && !isRepeatedStep) || hasSucceeded(service, newest)) return undefined;
+  if (restarts < FAILURES_MIN || hasSucceeded(service, newest)) return undefined;
   const ended = slot.tasks.filter((task) => endedByItself(task) && task.specVersion === newest.specVersion);
   const listed = ended.filter((task) => !endedWithNode(state, task));
-  if (listed.length < Math.min(ended.length, FAILURES_MIN) && !isRepeatedStep) return undefined;
+  if (listed.length < Math.min(ended.length, FAILURES_MIN)) return undefined;
   const failed = listed.slice(-FAILURES_MIN);
   // With a short task history, the successor's creation dates the last failure.
   const fromMs = failed[0] === undefined ? newest.createdAtMs : endedAtMs(failed[0]);
@@ -82,7 +82,7 @@ export function crashLoopOf(state: ServiceState, slot: Slot, nowMs: number): Cra
   if (nowMs - fromMs > FAILURES_WINDOW_MS || !goesOn) return undefined;
   const neededMs = Math.max(RECOVERED_MS, ...failed.map((task) => 2 * ranMs(task, endedAtMs(task))));
   if (ranMs(newest, nowMs) >= neededMs) return undefined;
-  return { task: failed.at(-1) ?? newest, sinceMs: firstFailureMs(listed), restarts, isRepeatedStep };
+  return { task: failed.at(-1) ?? newest, sinceMs: firstFailureMs(listed), restarts };
 }
 
 /** Whether a task from before its node's last return was killed for no known reason, as by a power cut. */
@@ -90,11 +90,6 @@ function endedWithNode({ view }: ServiceState, { nodeId, status, createdAtMs }: 
   const node = nodeId && view.nodes.get(nodeId)?.status;
   const isOlder = node?.state === 'ready' && createdAtMs < (node.sinceMs ?? 0);
   return isOlder && status.container?.exitCode === KILLED && status.fault === undefined;
-}
-
-/** Whether a program has exited with an error of its own. Codes from 128 stand for signals. */
-function hasGivenUp({ status }: Task): boolean {
-  return status.state === TaskState.Failed && (status.container?.exitCode ?? 128) < 128;
 }
 
 function ranMs(task: Task, untilMs: number): number {
@@ -112,10 +107,21 @@ function firstFailureMs(failed: readonly Task[]): number | undefined {
 /** Returns why a slot has no running task; undefined if it has one, needs none, or is getting one in the usual time. */
 export function vacancyOf(state: ServiceState, slot: Slot, nowMs: number): Vacancy | undefined {
   const task = shownTask(slot);
-  if (slot.tasks.some(isRunning) || hasSucceeded(state.service, task)) return undefined;
+  if (slot.tasks.some(isRunning) || (hasSucceeded(state.service, task) && !shouldRun(state)))
+    return undefined;
   const sinceMs = isTerminal(task.status.state) ? endedAtMs(task) : task.createdAtMs;
   if (nowMs - sinceMs < patienceMsOf(state, slot, task, nowMs)) return undefined;
   return { task, sinceMs, causedBy: causeOf(state, slot) };
+}
+
+/** Exit code 0 is no success for a server. Nor for a service whose file is silent, and whose data no other service uses. */
+function shouldRun({ view, service }: ServiceState): boolean {
+  if (!followsCompose(service.spec) || isJob(service.spec.mode)) return false;
+  if (!lacksRestart(service)) return isServer(service);
+  const others = servicesOfStack(view, stackOf(service) ?? '').filter(({ id }) => id !== service.id);
+  const used = others.flatMap(({ spec }) => spec.task.container.mounts ?? []).map(({ source }) => source);
+  const data = writtenDataOf(service.spec);
+  return data.length > 0 && data.every((name) => !used.includes(name));
 }
 
 function patienceMsOf(state: ServiceState, slot: Slot, task: Task, nowMs: number): number {

@@ -205,6 +205,7 @@ function startedWith(
       status = 'exited';
       return start();
     },
+    markNotReplaced: () => undefined,
     waitUntilHealthy: async () => {
       if (!state.Running || state.Health?.Status === 'unhealthy')
         throw new ShoalError('FAILED_PRECONDITION', 'container c1 has ended');

@@ -53,14 +53,28 @@ test('IPv6 flows: parsed and deleted like those of IPv4', (t) => {
 test('parseSockets: returns address, port and state; IPv4-mapped addresses become IPv4', (t) => {
   const text = [
     '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode',
-    '   0: 0B00007F:0035 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1',
+    '   0: 0B00007F:0035 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 7 1',
     '   1: 0000000000000000FFFF00006400000A:1F90 0000000000000000FFFF00006500000A:C350 01 00000000:0000002A 00:0 0 0 0 1',
     '   2: 00000000000000000000000000000000:0050 00000000000000000000000000000000:0000 0A 0:0 00:0 0 0 0 1',
   ].join('\n');
   t.deepEqual(parseSockets(text), [
-    { address: '127.0.0.11', port: 53, remoteAddress: '0.0.0.0', state: 0x0a, unreadBytes: 0 },
-    { address: '10.0.0.100', port: 8080, remoteAddress: '10.0.0.101', state: 0x01, unreadBytes: 42 },
-    { address: '0'.repeat(32), port: 80, remoteAddress: '0'.repeat(32), state: 0x0a, unreadBytes: 0 },
+    { address: '127.0.0.11', port: 53, remoteAddress: '0.0.0.0', state: 0x0a, unreadBytes: 0, inode: 7 },
+    {
+      address: '10.0.0.100',
+      port: 8080,
+      remoteAddress: '10.0.0.101',
+      state: 0x01,
+      unreadBytes: 42,
+      inode: 1,
+    },
+    {
+      address: '0'.repeat(32),
+      port: 80,
+      remoteAddress: '0'.repeat(32),
+      state: 0x0a,
+      unreadBytes: 0,
+      inode: 1,
+    },
   ]);
 });
 

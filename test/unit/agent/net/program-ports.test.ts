@@ -6,7 +6,14 @@ import { Conditions } from '#proto/base/conditions.ts';
 test("program ports: a lasting conflict is a condition, unless the listener is Shoal's or on loopback", (t) => {
   const conditions = new Conditions({ log: { info: () => undefined, warn: () => undefined } });
   const sockets = Object.entries({ 22: '0.0.0.0', 25: '0.0.0.0', 53: '127.0.0.11' }).map(
-    ([port, address]) => ({ address, port: Number(port), remoteAddress: '', state: 10, unreadBytes: 0 }),
+    ([port, address]) => ({
+      address,
+      port: Number(port),
+      remoteAddress: '',
+      state: 10,
+      unreadBytes: 0,
+      inode: 1,
+    }),
   );
   let nowMs = 0;
   const machine = { canBind: () => false, openSockets: () => sockets };

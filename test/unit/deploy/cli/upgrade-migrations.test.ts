@@ -24,7 +24,7 @@ function service(Name: string, fields: object = {}): ServiceJson {
   };
 }
 
-test('upgrade plan: names the services whose exit code 0 may become final', (t) => {
+test('upgrade plan: names the services that may lose their restarts', (t) => {
   const services = [
     service('worker'),
     service('seed', { Labels: { ...OF_STACK, 'shoal.run-once': 'true' } }),

@@ -29,6 +29,7 @@ class Lab implements Disposable {
       withLabel: () => [summary()],
       counters: () => ({ cpuNs: this.isBusy ? this.clock.monotonicMs() * 1e5 : 0 }),
       wait: () => this.exit.promise,
+      markNotReplaced: () => undefined,
       waitUntilHealthy: async () => undefined,
       waitUntilUnhealthy: async () => undefined,
       stop: async () => Object.assign(this.state, { Running: false }),

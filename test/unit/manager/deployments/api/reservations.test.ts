@@ -5,7 +5,8 @@ import { StackLab, service } from './stack-lab.ts';
 /** The node has room for one task with 1,500 MiB. */
 function stack(version: number, mib: number, Mounts: object[] = []): DeploymentRequest {
   const task = { Resources: { Reservations: { MemoryBytes: mib * 2 ** 20 } } };
-  const web = service('web', { task, container: { Env: [`V=${version}`], Mounts } });
+  const Labels = { 'shoal.names': 'compose' };
+  const web = service('web', { Labels, task, container: { Env: [`V=${version}`], Mounts } });
   return { Services: [web], StartsFirstIfRoom: ['shop_web'] };
 }
 
@@ -20,7 +21,7 @@ test('a service with a reservation is interrupted only if its new task has no ro
   t.true((await lab.plan(stack(3, 1500))).Unchanged);
 });
 
-test('a background service, and one with an anonymous volume, stop first despite room', async (t) => {
+test('a worker, and a service with an anonymous volume, stop first despite room', async (t) => {
   await using lab = await StackLab.open();
   await lab.deploy(stack(1, 16));
   const withData = stack(2, 16, [{ Type: 'volume', Target: '/data' }]);

@@ -27,6 +27,9 @@ function db(version: number, container: object = {}, more: object = {}): Deploym
   };
 }
 
+const COMPOSE = { Labels: { 'shoal.names': 'compose' } };
+const withoutRestart = (version: number) => ({ ...db(version, {}, COMPOSE), MayEnd: ['shop_db'] });
+
 function stored(lab: StackLab): Service {
   return lab.view.services.byName('shop_db') as Service;
 }
@@ -145,15 +148,15 @@ test('a job and a one-off task get no volume of a service', async (t) => {
   t.deepEqual([spec.task.container.mounts?.map(({ source }) => source), warnings], [[undefined], []]);
 });
 
-test('a finished step does not run again when it gets shoal.run-once in place of on-failure', async (t) => {
+test('a finished step does not run again when its file loses "restart: on-failure"', async (t) => {
   await using lab = await openLab([]);
-  await lab.deploy(db(1, {}, { task: { RestartPolicy: { Condition: 'on-failure' } } }));
+  await lab.deploy(db(1, {}, { ...COMPOSE, task: { RestartPolicy: { Condition: 'on-failure' } } }));
   await exit(lab);
   const before = taskIds(lab);
-  await lab.deploy({ ...db(1), MayEnd: ['shop_db'] });
-  t.deepEqual([taskIds(lab), stored(lab).spec.labels?.['shoal.run-once']], [before, 'true']);
-  t.is(await lab.deploy({ ...db(1), MayEnd: ['shop_db'] }), undefined);
-  await lab.deploy({ ...db(2), MayEnd: ['shop_db'] });
+  await lab.deploy(withoutRestart(1));
+  t.deepEqual(taskIds(lab), before);
+  t.is(await lab.deploy(withoutRestart(1)), undefined);
+  await lab.deploy(withoutRestart(2));
   t.is(stored(lab).spec.task.restart, undefined);
 });
 
@@ -202,48 +205,45 @@ test('a service of an inactive profile stays with its secret and network, also i
   t.truthy(lab.view.networks.byName('shop_tools'));
 });
 
-test('exit 0 is final for a service without restart, but not for a server', async (t) => {
+test('only a service without a port leaves its restarts and its order to its role', async (t) => {
   await using lab = await openLab([]);
-  const request = {
-    Services: [service('seed'), service('web', publishing(8080))],
-    MayEnd: ['shop_seed', 'shop_web'],
-  };
-  t.notRegex(String((await lab.plan(request)).Warnings), /from now on/);
+  const parts = { ...COMPOSE, ...START_FIRST };
+  const Services = [service('seed', parts), service('web', { ...parts, ...publishing(8080) })];
+  const names = Services.map(({ Name }) => Name);
+  const request = { Services, MayEnd: names, Background: names };
   await lab.deploy(request);
-  const marked = [...lab.view.services.all()].filter(({ spec }) => spec.labels?.['shoal.run-once']);
   t.deepEqual(
-    marked.map(({ spec }) => spec.name),
-    ['shop_seed'],
+    names
+      .map((name) => lab.view.services.byName(name)?.spec)
+      .map((spec) => [spec?.labels?.['shoal.by-role'], spec?.update?.order]),
+    [
+      ['restart,order', undefined],
+      [undefined, 'start-first'],
+    ],
   );
   t.true((await lab.plan(request)).Unchanged);
 });
 
-test('exit 0 becomes final for a service that exists: the plan warns, and its task runs on', async (t) => {
+test('a service that was restarted until now keeps its task, whose exit with 0 is then final', async (t) => {
   await using lab = await openLab([]);
-  await lab.deploy(db(1));
-  const [before, request] = [taskIds(lab), { ...db(1), MayEnd: ['shop_db'] }];
-  t.regex(String((await lab.plan(request)).Warnings), /db: restart: from now on .* "restart: always"/);
-  await lab.deploy(request);
+  await lab.deploy(db(1, {}, COMPOSE));
+  const before = taskIds(lab);
+  await lab.deploy(withoutRestart(1));
   await exit(lab);
   t.deepEqual(taskIds(lab), before);
-  t.notRegex(String((await lab.plan(request)).Warnings), /from now on/);
 });
 
-test('a step that has finished without shoal.run-once gets the label without a run or a warning', async (t) => {
+test('a step that has finished under shoal.run-once loses that label without a run', async (t) => {
   await using lab = await openLab([]);
-  const step = db(1, {}, { Labels: { 'shoal.names': 'compose' } });
-  await lab.deploy(step);
+  await lab.deploy(db(1, {}, { Labels: { ...COMPOSE.Labels, 'shoal.run-once': 'true' } }));
   const before = taskIds(lab);
-  lab.store.write(before.map((taskId) => ({ kind: 'setDesired', taskId, desired: TaskState.Complete })));
   await exit(lab);
-  const request = { ...step, MayEnd: ['shop_db'] };
-  t.notRegex(String((await lab.plan(request)).Warnings), /from now on/);
-  await lab.deploy(request);
+  await lab.deploy(withoutRestart(1));
   t.deepEqual(
     [taskIds(lab), lab.view.deployments.byStack('shop').at(-1)?.status.result],
     [before, 'succeeded'],
   );
-  t.is(stored(lab).spec.labels?.['shoal.run-once'], 'true');
+  t.is(stored(lab).spec.labels?.['shoal.run-once'], undefined);
 });
 
 test('a task keeps running with a config for .DS_Store that the client does not send', async (t) => {

@@ -168,8 +168,10 @@ test('unhealthy writer: the limit follows data, restart policy and label', (t) =
     spec('db:1', { volume: 'data' }),
   ];
   t.deepEqual(
-    services.map((service) => running(service).rulesOf('db')),
-    [{ unhealthyMsMax: 300_000 }, { unhealthyMsMax: 0 }, {}, {}, { unhealthyMsMax: 0 }, undefined],
+    services
+      .map((service) => running(service).rulesOf('db'))
+      .map((rules) => rules && (rules.unhealthyMsMax ?? 'never')),
+    [300_000, 0, 'never', 'never', 0, undefined],
   );
 });
 

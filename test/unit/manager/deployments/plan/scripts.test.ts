@@ -6,7 +6,7 @@ import { JOB, type Parts } from './simulated-stack.ts';
 
 /* Migrations that are ordinary services, and that no other service waits for. */
 
-const NO_RESTART = { labels: { 'shoal.run-once': 'true' } };
+const NO_RESTART = { labels: { 'shoal.by-role': 'restart' } };
 const stackOf = (tag: string | number, parts: Parts) => [
   db(1),
   app(`seed:${tag}`, { after: 'db', ...parts }),
@@ -97,10 +97,9 @@ for (const [kind, parts] of Object.entries({ 'restart "no"': ONCE, 'no restart':
     t.deepEqual([sim.rollBack(1), sim.images()], ['succeeded', 'db:1 seed:worker']);
   });
 
-  test(`${kind}: a rollback starts a server that had exited with 0 after a long run`, (t) => {
+  test(`${kind}: a rollback starts a server that had exited with 0`, (t) => {
     const sim = new Scripts(parts, 'server');
-    sim.advance(60 * MINUTE_MS);
-    sim.report(sim.task('seed'), { state: TaskState.Complete });
+    sim.report(sim.task('seed'), { state: TaskState.Complete, hasListened: true });
     sim.deploy(stackOf('next', parts));
     t.deepEqual([sim.rollBack(1), sim.images()], ['succeeded', 'db:1 seed:server']);
   });
@@ -148,15 +147,11 @@ for (const [kind, parts] of Object.entries({ 'restart "no"': ONCE, 'no restart':
     t.true(sim.seconds() < 60);
   });
 
-  test(`${kind}: only a rollback waits for the first run, which may be that of a worker`, (t) => {
-    for (const restores of [1, undefined]) {
-      const sim = new Scripts(parts);
-      sim.deploy([db(1)]);
-      sim.deploy(stackOf('long', parts));
-      sim.submit([db(1)], restores ? { restores, replaces: true } : {});
-      sim.advance(30_000);
-      t.is(sim.images(), restores ? 'db:1 seed:long' : 'db:1');
-    }
+  test(`${kind}: a removal waits for the first run only if the file declares a step`, (t) => {
+    const sim = new Scripts(parts, 'long');
+    sim.submit([db(1)]);
+    sim.advance(30_000);
+    t.is(sim.images(), parts === ONCE ? 'db:1 seed:long' : 'db:1');
   });
 }
 

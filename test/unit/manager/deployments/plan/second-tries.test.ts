@@ -26,7 +26,7 @@ for (const [name, task] of Object.entries(POLICIES)) {
   });
 
   test(`a task that could not leave its node leaves at once in the next drain, with ${name} as restart policy`, (t) => {
-    const sim = running(app('web:1', { ...START_FIRST, task }));
+    const sim = running(app('web:1', { ...START_FIRST, task, port: 80 }));
     const { id, nodeId = '' } = sim.task('web');
     sim.actsAs.set('web:1', 'bad');
     sim.node(nodeId, { availability: 'drain' });

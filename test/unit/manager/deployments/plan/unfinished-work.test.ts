@@ -11,7 +11,7 @@ import { JOB, type Parts } from './simulated-stack.ts';
 
 /* Steps and first starts that a rollback, a drain or a crash meets halfway. */
 
-const NO_RESTART = { labels: { 'shoal.run-once': 'true' } };
+const NO_RESTART = { labels: { 'shoal.by-role': 'restart' } };
 
 const seed = (parts: Parts, tag = 'long') => app(`seed:${tag}`, { after: 'db', ...parts });
 const warningsOf = (sim: Stack) => taskWarningsOf(sim.view, sim.deployment()).join('\n');
@@ -25,7 +25,6 @@ function failBeside(sim: Stack, ...services: ReturnType<typeof app>[]): void {
 
 for (const [kind, parts] of Object.entries({
   'restart "no"': ONCE,
-  'no restart': NO_RESTART,
   'a job': JOB,
 })) {
   test(`rollback: a new step with ${kind} finishes, and has its new dependency until then`, (t) => {
@@ -38,7 +37,7 @@ for (const [kind, parts] of Object.entries({
   });
 
   for (const ends of [true, false])
-    test(`drain: a step with ${kind} ${ends ? 'finishes and runs once' : 'moves at its limit'}`, async (t) => {
+    test(`drain: a step with ${kind} ${ends ? 'finishes and runs once' : 'stays, however long it takes'}`, async (t) => {
       const sim = running(db(1));
       sim.submit([db(1), seed(parts)]);
       sim.settle();
@@ -49,9 +48,9 @@ for (const [kind, parts] of Object.entries({
       const { Tasks } = explainService(sim.view, await countedUsage(sim.view), service, sim.nowMs);
       t.like(Tasks, [{ ID: id, Finishing: true }]);
       if (ends) sim.actsAs.set('seed:long', 'ends');
-      sim.advance(10 * MINUTE_MS);
+      sim.advance(60 * MINUTE_MS);
       const states = sim.tasksOf('seed').map(({ status }) => status.state);
-      t.deepEqual(states.sort(), ends ? [TaskState.Complete] : [TaskState.Running, TaskState.Shutdown]);
+      t.deepEqual(states.sort(), ends ? [TaskState.Complete] : [TaskState.Running]);
     });
 }
 
@@ -70,7 +69,7 @@ test("drain: neither a job with Swarm's lifecycle nor an old worker delays it", 
 for (const [what, old, next, minutes] of [
   ['a new step', [], seed(ONCE), 10],
   ['a step that has ended before', [seed(NO_RESTART, 'ends')], seed(NO_RESTART), 10],
-  ['a new worker', [], seed(NO_RESTART), 1],
+  ['a new worker', [], seed(NO_RESTART), 0],
   ['a changed worker', [seed(NO_RESTART, '1')], seed(NO_RESTART), 0],
   ['a server', [], seed({ ...ONCE, port: 80 }), 0],
 ] as const)
@@ -144,17 +143,6 @@ test('a crash with data that an earlier version has used is not that of a first 
   sim.crash('db');
   sim.advance(MINUTE_MS);
   t.is(warningsOf(sim), '');
-});
-
-test('the first repetition of a step without restart is a problem', (t) => {
-  const sim = running(db(1), seed(NO_RESTART));
-  for (const name of ['db', 'seed']) sim.crash(name);
-  sim.advance(10_000);
-  t.deepEqual(
-    problemsOf(sim).map(({ summary }) => summary),
-    ['service shop_seed keeps failing: 1 restart'],
-  );
-  t.regex(problemsOf(sim)[0]?.cause ?? '', /write restart: "no"/);
 });
 
 test('after a failure, a finished job is not shown as running, nor a first start as done', (t) => {

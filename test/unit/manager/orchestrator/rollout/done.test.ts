@@ -1,13 +1,22 @@
 import test from 'ava';
 import { listStacks } from '#manager/deployments/api/stack-list.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { SimulatedStack, START_FIRST, spec } from '../../deployments/plan/simulated-stack.ts';
+import {
+  type Parts,
+  spec as plainSpec,
+  SimulatedStack,
+  START_FIRST,
+} from '../../deployments/plan/simulated-stack.ts';
 
-const MAY_END = { mayEnd: ['shop_setup'] };
+const spec = (image: string, parts: Parts = {}) =>
+  plainSpec(image, {
+    ...parts,
+    ...(image.startsWith('setup') && { labels: { 'shoal.by-role': 'restart' } }),
+  });
 
 function withDoneSetup(): SimulatedStack {
   const sim = new SimulatedStack();
-  sim.deploy([spec('setup:ends', START_FIRST), spec('web:1', { after: 'setup:started' })], MAY_END);
+  sim.deploy([spec('setup:ends', START_FIRST), spec('web:1', { after: 'setup:started' })]);
   sim.advance(600_000);
   return sim;
 }
@@ -24,7 +33,7 @@ test('a service that may end and exits with 0 during its deployment runs once, a
 test('a done service runs once more for each change, but not for a rollback', (t) => {
   const sim = withDoneSetup();
   sim.actsAs.set('setup:2', 'ends');
-  t.is(sim.deploy([spec('setup:2', START_FIRST)], MAY_END), 'succeeded');
+  t.is(sim.deploy([spec('setup:2', START_FIRST)]), 'succeeded');
   t.is(sim.deploy([spec('setup:bad', START_FIRST)]), 'rolled-back');
   sim.advance(600_000);
   const completed = sim.tasksOf('setup').filter(({ status }) => status.state === TaskState.Complete);
@@ -36,32 +45,31 @@ for (const parts of [{}, { volume: 'data' }, { task: { restart: { condition: 'no
     const sim = new SimulatedStack();
     const stack = (setup: string, web: string) => [spec(setup, parts), spec(web, { after: 'setup:started' })];
     sim.actsAs.set('setup:2', 'ends');
-    sim.deploy(stack('setup:ends', 'web:1'), MAY_END);
+    sim.deploy(stack('setup:ends', 'web:1'));
     const runs = () => sim.tasksOf('setup').filter((task) => sim.imageOf(task) === 'setup:ends').length;
-    for (const web of ['web:bad', 'web:crash'])
-      t.is(sim.deploy(stack('setup:2', web), MAY_END), 'rolled-back');
+    for (const web of ['web:bad', 'web:crash']) t.is(sim.deploy(stack('setup:2', web)), 'rolled-back');
     sim.advance(20_000);
     t.is(runs(), 1);
-    t.is(sim.deploy(stack('setup:2', 'web:2'), MAY_END), 'succeeded');
+    t.is(sim.deploy(stack('setup:2', 'web:2')), 'succeeded');
     t.true(sim.tasksOf('setup').some((task) => sim.imageOf(task) === 'setup:2'));
   });
 
-test('a task that exits with 0 after its deployment is restarted', (t) => {
+test('a task that exits with 0 after its deployment is not restarted', (t) => {
   const sim = new SimulatedStack();
-  sim.deploy([spec('setup:1')], MAY_END);
+  sim.deploy([spec('setup:1')]);
   for (const task of sim.tasksOf('setup')) sim.report(task, { state: TaskState.Complete });
   sim.advance(60_000);
-  t.is(sim.images(), 'setup:1');
+  t.is(sim.images(), '');
 });
 
 test('a service that may end still fails its deployment with another exit code', (t) => {
-  t.is(new SimulatedStack().deploy([spec('setup:crash')], MAY_END), 'rolled-back');
+  t.is(new SimulatedStack().deploy([spec('setup:crash')]), 'rolled-back');
 });
 
 test('with start-first, a successor that is done before it is seen running replaces the old task', (t) => {
   const sim = new SimulatedStack();
-  sim.deploy([spec('setup:1', START_FIRST)], MAY_END);
-  sim.submit([spec('setup:stuck', START_FIRST)], MAY_END);
+  sim.deploy([spec('setup:1', START_FIRST)]);
+  sim.submit([spec('setup:stuck', START_FIRST)]);
   sim.settle();
   for (const task of sim.tasksOf('setup').filter((each) => sim.imageOf(each) === 'setup:stuck'))
     sim.report(task, { state: TaskState.Complete });
