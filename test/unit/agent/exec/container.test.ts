@@ -245,6 +245,7 @@ test('wait: a container becomes unhealthy and ends with 0 when it is stopped, fa
     withLabel: () => [summary()],
     summary,
     wait: () => exit.promise,
+    markNotReplaced: () => undefined,
     waitUntilUnhealthy: async () => undefined,
     stop: async () => exit.resolve({ exitCode: 0, oomKilled: false }),
   };

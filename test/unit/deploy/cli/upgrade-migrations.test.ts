@@ -33,7 +33,10 @@ test('upgrade plan: names the services that may lose their restarts', (t) => {
     service('always', { TaskTemplate: { ContainerSpec, RestartPolicy: { Condition: 'any' } } }),
     service('alone', { Labels: {} }),
   ];
-  t.regex(String(migrationRisks(services, []).map(({ what }) => what)), /^after their next [^:]*: worker$/);
+  t.regex(
+    String(migrationRisks(services, []).map(({ what }) => what)),
+    /^after their next [^:]*: worker, seed$/,
+  );
 });
 
 test('upgrade plan: names the volumes that start empty without a label that says so', (t) => {
