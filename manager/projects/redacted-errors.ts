@@ -50,6 +50,8 @@ const CAUSE_WORDS: Readonly<Record<RolloutCause['kind'], string | undefined>> = 
   dependency: 'lacks a dependency',
   move: 'lacks a volume',
   requests: undefined,
+  'unfinished-start': undefined,
+  'out-of-memory': 'ran out of memory',
   unknown: 'failed',
 };
 

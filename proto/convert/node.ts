@@ -5,6 +5,7 @@ import type { NodeReboot, RebootStep } from '../types/reboot.ts';
 import type { NodeSpec } from '../types/specs.ts';
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from '../types/states.ts';
 import { genericResources, rowConverter } from './common.ts';
+import { nodeFirstStart } from './first-start.ts';
 import {
   type Converter,
   flag,
@@ -167,4 +168,5 @@ export const node = rowConverter<Node, wire.Node>('node', {
   specVersion: optional(uint64),
   certificateKey: optional(text),
   reboot: optional(reboot),
+  firstStarts: optional(optionalList(nodeFirstStart)),
 });

@@ -203,7 +203,11 @@ export const verdict = messageConverter<Verdict, wire.Verdict>('verdict', {
   isCutShort: optional(flag),
   cause: optional(
     messageConverter('cause', {
-      kind: word('cause', CAUSE_KINDS),
+      kind: since(
+        { release: '0.7.0', what: 'a failure for unfinished work' },
+        word('cause', CAUSE_KINDS),
+        (kind) => kind === 'unfinished-start' || kind === 'out-of-memory',
+      ),
       message: text,
       task: optional(failedTask),
     }),

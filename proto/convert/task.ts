@@ -3,6 +3,7 @@ import type { KeptHostname } from '../types/hostnames.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
 import type { NetworkAttachment, OomKill, Task, TaskStatus } from '../types/objects.ts';
 import { type DesiredState, FAULT_WORDS, type TaskFault, TaskState } from '../types/states.ts';
+import type { MountWrite } from '../types/volumes/first-start.ts';
 import { portItems, rowConverter } from './common.ts';
 import {
   code,
@@ -59,6 +60,9 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   openPorts: optional(optionalTextList),
   oomKill: optional(oomKill),
   hasListened: optional(flag),
+  writes: optional(
+    optionalList(messageConverter<MountWrite, wire.MountWrite>('mount', { target: text, wasEmpty: flag })),
+  ),
 });
 
 export const networkAttachments = list(

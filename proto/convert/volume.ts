@@ -13,6 +13,7 @@ import type * as types from '../types/volumes/volume.ts';
 import { backup, line } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
+import { firstStart } from './first-start.ts';
 import type { Converter } from './shape.ts';
 import {
   flag,
@@ -303,6 +304,7 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   lastPause: optional(lastPause),
   wasRemoved: optional(flag),
   createdBy: optional(text),
+  firstStart: optional(firstStart),
   files: optional(optionalList(files)),
   sharedLabels: optional(textMap),
 });

@@ -34,6 +34,7 @@ import type {
 } from './states.ts';
 import type { Verdict } from './verdict.ts';
 import type { Line, ManagersBackup, RepositoryCheck } from './volumes/backup-state.ts';
+import type { MountWrite, NodeFirstStart } from './volumes/first-start.ts';
 import type { ClusterWireguard, NodeWireguard } from './wireguard.ts';
 
 /**
@@ -129,6 +130,8 @@ export interface Node extends Stored {
   /** SHA-256 digest of the public key in the certificate that was issued last, in base64. */
   readonly certificateKey?: string;
   readonly reboot?: NodeReboot;
+  /** The unfinished first starts with its bind mounts, and with volumes that are not followed. */
+  readonly firstStarts?: readonly NodeFirstStart[];
 }
 
 export interface NodeDescription {
@@ -378,6 +381,8 @@ export interface TaskStatus {
   readonly ports?: readonly PortConfig[];
   /** Also present if the task has survived. Release 0.5.0 reports only `fault`. */
   readonly oomKill?: OomKill;
+  /** The mounts in which it has written files. Its node looks only under `TaskLifecycle.isFirstStart`. */
+  readonly writes?: readonly MountWrite[];
   /** A process of the task has listened on a port. Its node looks only under `TaskLifecycle.mayListen`. */
   readonly hasListened?: boolean;
 }

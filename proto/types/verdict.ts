@@ -27,6 +27,10 @@ export const CAUSE_KINDS = {
   move: true,
   /** The new tasks have failed more requests or connections than the others, were slower, or were not measured. */
   requests: true,
+  /** The first start with the service's data was cut short. */
+  'unfinished-start': true,
+  /** The kernel has killed a process of a new task. */
+  'out-of-memory': true,
   /** A release before 0.5.0 has stored only a sentence. */
   unknown: true,
 } as const;

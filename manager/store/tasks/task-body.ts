@@ -50,6 +50,7 @@ const ALL_PLACED: AllPlaced<
     | 'openPorts'
     | 'oomKill'
     | 'hasListened'
+    | 'writes'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
   AllPlaced<NetworkAttachment, 'networkId' | 'addresses' | 'aliases'> = true;
@@ -79,6 +80,7 @@ const FLAGS = {
   hasListened: 262_144,
   /** `hasListened` is present and false. */
   hasNotListened: 524_288,
+  writes: 1_048_576,
 } as const;
 
 const CONTAINER_ID_BYTES = 32;
@@ -110,6 +112,7 @@ export function encodeBody(task: Task, strings: StringTable): Pick<ByteWriter, '
   if (status.imagePorts !== undefined) writeCounts(status.imagePorts);
   if (task.joinedTaskId !== undefined) writer.text(task.joinedTaskId);
   if (status.fault !== undefined) writer.text(status.fault);
+  if (status.writes !== undefined) writer.text(JSON.stringify(status.writes));
   if (status.openPorts ?? status.oomKill) writeStrings(status.openPorts ?? [], strings);
   if (status.oomKill !== undefined) writeOomKill(writer, status.oomKill, status.openPorts !== undefined);
   return writer;
@@ -129,6 +132,7 @@ function flagsOf({ status, attempt, startAfterMs, leavingVersion, released, join
       ? 0
       : FLAGS[status.passesTraffic ? 'passesTraffic' : 'failsTraffic']) +
     (status.hasListened === undefined ? 0 : FLAGS[status.hasListened ? 'hasListened' : 'hasNotListened']) +
+    (status.writes === undefined ? 0 : FLAGS.writes) +
     (attempt === undefined ? 0 : FLAGS.attempt) +
     (startAfterMs === undefined ? 0 : FLAGS.startAfter) +
     (leavingVersion === undefined ? 0 : FLAGS.leavingVersion) +
@@ -252,7 +256,9 @@ export function decodeTask(
   if (flags & FLAGS.fault) status.fault = reader.text() as TaskFault;
   if (flags & (FLAGS.passesTraffic | FLAGS.failsTraffic))
     status.passesTraffic = (flags & FLAGS.passesTraffic) !== 0;
-  if (flags >= FLAGS.hasListened) status.hasListened = (flags & FLAGS.hasListened) !== 0;
+  if (flags & (FLAGS.hasListened | FLAGS.hasNotListened))
+    status.hasListened = (flags & FLAGS.hasListened) !== 0;
+  if (flags & FLAGS.writes) status.writes = Object.freeze(JSON.parse(reader.text()).map(Object.freeze));
   if (reader.skip(0) < at + length) Object.assign(status, readEnd(at + length, strings));
   Object.freeze(status);
   return Object.freeze(task);

@@ -2,6 +2,7 @@ import type { NodeId, ServiceId, TaskId } from '../ids.ts';
 import type { Stored } from '../objects.ts';
 import type { LabelMap } from '../specs.ts';
 import type { VolumeBackup } from './backup-state.ts';
+import type { FirstStart } from './first-start.ts';
 import type { COURSES, Course, StoredStep } from './steps.ts';
 
 export type { VolumeBackup };
@@ -35,6 +36,8 @@ export interface Volume extends Stored {
   readonly wasRemoved?: boolean;
   /** The stack that declared the volume when no node had it. Only the removal of that stack deletes it. */
   readonly createdBy?: string;
+  /** Present once a service with Compose's lifecycle writes to the data. */
+  readonly firstStart?: FirstStart;
   /** The versions of a project's directory, one for each mounted path. Where paths overlap, the later entry counts. */
   readonly files?: readonly VolumeFiles[];
 }

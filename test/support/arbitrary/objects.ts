@@ -46,7 +46,7 @@ import {
   texts,
   uint32,
 } from './specs.ts';
-import { anyManagersBackup, anyRepositoryChecks } from './volumes.ts';
+import { anyFirstStart, anyManagersBackup, anyRepositoryChecks } from './volumes.ts';
 
 /** Random values of all stored objects and assignments, for property tests. */
 
@@ -153,6 +153,7 @@ export const anyTaskStatus = object<TaskStatus>(
     passesTraffic: fc.boolean(),
     openPorts: shortList(text),
     hasListened: flag,
+    writes: shortList(object({ target: text, wasEmpty: fc.boolean() }, {})),
     oomKill: object({ atMs: count, count: uint32 }, { limitBytes: count }),
     ports: shortList(port),
   },
@@ -265,6 +266,7 @@ export const anyNode = object<Node>(
     certificateExpiresAtMs: count,
     specVersion: count,
     certificateKey: text,
+    firstStarts: shortList(fc.tuple(anyFirstStart, text).map(([start, name]) => ({ ...start, name }))),
     reboot: object<NodeReboot>(
       { step: fc.constantFrom('queued', 'leaving', 'failed'), sinceMs: uint32, bootId: text },
       { isForced: flag, error: text },

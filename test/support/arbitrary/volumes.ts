@@ -1,5 +1,6 @@
 import type * as assigned from '#proto/types/volumes/assigned.ts';
 import type { BackupFailure, ManagersBackup, RepositoryCheck } from '#proto/types/volumes/backup-state.ts';
+import type { FirstStart } from '#proto/types/volumes/first-start.ts';
 import type { Course } from '#proto/types/volumes/steps.ts';
 import { COURSES } from '#proto/types/volumes/steps.ts';
 import type * as types from '#proto/types/volumes/volume.ts';
@@ -7,6 +8,11 @@ import fc from '#test/support/fast-check.ts';
 import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uint32 } from './specs.ts';
 
 /* Random volumes: as they are stored, as nodes get them, and as nodes report them. */
+
+export const anyFirstStart = object<FirstStart>(
+  { state: fc.constantFrom('begun', 'finished', 'killed'), taskIds: shortList(anyId<'task'>()) },
+  { service: text, stack: text, sinceMs: count, wasEmpty: flag },
+);
 
 const nodeId = anyId<'node'>();
 const kind = fc.constantFrom('move', 'backup', 'standby', 'failover', 'restore', 'reset', 'remove');
@@ -149,6 +155,7 @@ export const anyVolume = object<types.Volume>(
     losses,
     wasRemoved: flag,
     createdBy: text,
+    firstStart: anyFirstStart,
     files: shortList(
       object<types.VolumeFiles>({ subpath: text, image: text }, { isPending: flag, isRestored: flag }),
     ),
