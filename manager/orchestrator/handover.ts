@@ -2,6 +2,7 @@ import { assert } from '#proto/base/assert.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { barringConditions } from '#scheduler/conditions.ts';
 import { compareAge } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
@@ -83,6 +84,7 @@ function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Tas
   if (servesLeavingHost(state.view, task) && slotOrderOf(state, slot) === 'start-first')
     return Number.POSITIVE_INFINITY;
   if (successor.status.state === TaskState.Running) return 0;
+  if (isUnplaced(successor) && freesNoPlace(state, task)) return Number.POSITIVE_INFINITY;
   if (slotOrderOf(state, slot) === 'start-first') {
     // The old task must leave an unsuitable node even if there is no other node for the successor.
     const mustGo = state.misfitOf(task) === 'unsuitable';
@@ -91,6 +93,12 @@ function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Tas
   }
   if (isUnplaced(successor)) return 0;
   return successor.status.state >= TaskState.Ready ? (successor.startAfterMs ?? 0) : Number.POSITIVE_INFINITY;
+}
+
+/** Whether a task may stay on its node, where no successor could start in its place, as with a full disk. */
+function freesNoPlace(state: ServiceState, task: Task): boolean {
+  const node = task.nodeId && state.view.nodes.get(task.nodeId);
+  return state.misfitOf(task) === 'outdated' && node !== undefined && barringConditions(node).length > 0;
 }
 
 function staysBesideCanary(state: ServiceState, slot: Slot, task: Task): boolean {

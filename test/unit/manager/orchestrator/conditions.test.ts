@@ -105,6 +105,19 @@ test('conditions: a task of a global service waits for a full disk with the reas
   t.is(nodesOf(sim, web), 'ab');
 });
 
+for (const replicas of [1, 'global'] as const)
+  test(`conditions: a stop-first update keeps the task on a full disk until its successor has a node (${replicas})`, (t) => {
+    const sim = cluster('a');
+    const web = deploy(sim, replicas);
+    const images = (): string[] => sim.running(web).map((task) => sim.imageOf(task));
+    report(sim, 'a', 'DiskFull');
+    sim.image(web, 'web:2');
+    sim.settle();
+    t.deepEqual(images(), ['web:1']);
+    report(sim, 'a');
+    t.deepEqual(images(), ['web:2']);
+  });
+
 test('conditions: running tasks stay, and explain names the nodes that new ones avoid', (t) => {
   const sim = cluster('abc');
   const web = deploy(sim, 3);
