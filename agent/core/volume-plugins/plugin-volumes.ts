@@ -58,20 +58,26 @@ export class PluginVolumes {
     return this.#infoOf(plugin, isNew ? { name } : found);
   }
 
-  /** Asks all plugins for a volume that is not stored, and returns the first that has it. Skips plugins that fail. */
+  /** Asks all plugins for a volume that is not stored, and returns the first that has it. Throws UNAVAILABLE if one that fails may have it. */
   async findDriver(name: string): Promise<string | undefined> {
-    const { plugins, clock, log } = this.#modules;
+    const { plugins, clock } = this.#modules;
     using deadline = new Deadline(PATIENCE.survey, clock);
+    let failure: ShoalError | undefined;
     const answers = plugins.present().map(async (plugin) => {
       try {
         return (await plugin.get(name, deadline)) instanceof PluginRefusal ? undefined : plugin.name;
-      } catch (err) {
+      } catch (cause) {
         if (plugin.isVolumeDriver !== false)
-          log.warn('cannot ask a plugin whether it has a volume', { plugin: plugin.name, volume: name, err });
+          failure ??= new ShoalError(
+            'UNAVAILABLE',
+            `cannot tell whether plugin ${plugin.name} has volume ${name}: ${messageOf(cause)}. Repair the plugin or delete its file, or run "docker volume create --driver local ${name}" on the node`,
+            { cause },
+          );
         return undefined;
       }
     });
     for (const answer of answers) if ((await answer) !== undefined) return await answer;
+    if (failure !== undefined) throw failure;
     return undefined;
   }
 

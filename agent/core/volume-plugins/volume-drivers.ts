@@ -55,7 +55,10 @@ export class VolumeDrivers implements AsyncDisposable {
     this.#ofPlugins = new PluginVolumes({ ...shared, mounts: this.#mounts, usedBy });
   }
 
-  /** Returns the driver that has a volume; undefined if none has. For a name that is not stored, asks all plugins. */
+  /**
+   * Returns the driver that has a volume; undefined if none has. For a name that is not stored, asks all plugins, and
+   * throws UNAVAILABLE if one fails: a new local volume would hide its data.
+   */
   async driverOf(name: string): Promise<string | undefined> {
     return this.#storedDriver(name) ?? (await this.#ofPlugins.findDriver(name));
   }
@@ -89,7 +92,7 @@ export class VolumeDrivers implements AsyncDisposable {
 
   /** Throws NOT_FOUND `get X: no such volume`. */
   async inspect(name: string): Promise<VolumeInfo> {
-    const driver = (await this.driverOf(name)) ?? 'local';
+    const driver = await this.#knownDriver(name);
     if (driver === 'local') return this.localInfo(this.#modules.local.find(name));
     return await withSubject(`get ${name}`, this.#ofPlugins.inspect(driver, name));
   }
@@ -108,7 +111,7 @@ export class VolumeDrivers implements AsyncDisposable {
   /** Throws CONFLICT if a container uses the volume. `force`: see `PluginVolumes.remove`; a missing volume is no error. */
   async remove(name: string, force = false): Promise<void> {
     using deadline = new Deadline(PATIENCE.change, this.#modules.clock);
-    const driver = (await this.driverOf(name)) ?? 'local';
+    const driver = await this.#knownDriver(name);
     if (driver === 'local') return await this.#modules.local.remove(name, force);
     const remove = (): Promise<void> => this.#ofPlugins.remove(driver, name, force, deadline);
     await withSubject(`remove ${name}`, this.#locks.run(name, remove));
@@ -170,6 +173,11 @@ export class VolumeDrivers implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopping.abort();
     await this.#locks.idle();
+  }
+
+  /** Clients look a volume up before they create it with a driver, so a plugin that fails counts as one without it. */
+  async #knownDriver(name: string): Promise<string> {
+    return (await this.driverOf(name).catch(() => undefined)) ?? 'local';
   }
 
   #storedDriver(name: string): string | undefined {

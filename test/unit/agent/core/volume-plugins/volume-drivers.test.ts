@@ -141,16 +141,20 @@ test('restarting plugin: a mount waits for its socket', async (t) => {
   t.like(await mounted, [{ source: lab.plugin.path('data') }]);
 });
 
-test('silent plugin: delays a list and a new local volume by 5 s, and no other request', async (t) => {
+test('silent plugin: delays a list by 5 s, gets no local volume in its place, and delays no other request', async (t) => {
   const lab = await Lab.start(t);
   const asked = Promise.all([lab.swallow('List'), lab.swallow('Get')]);
-  const [list, created] = [lab.drivers.list(), lab.drivers.create({ name: 'new' })];
+  const list = lab.drivers.list();
+  const refused = t.throwsAsync(lab.drivers.create({ name: 'new' }), {
+    message: /whether plugin mock has volume new/,
+  });
   await asked;
   await lab.drivers.create({ name: 'plain', driver: 'local' });
   t.like(await lab.drivers.inspect('plain'), { driver: 'local' });
   await lab.clock.advance(5_000);
   t.regex((await list).warnings.join(), /did not respond to VolumeDriver.List within 5 s/);
-  t.like(await created, { driver: 'local' });
+  await refused;
+  t.like(await lab.drivers.create({ name: 'new', driver: 'mock' }), { driver: 'mock' });
 });
 
 test('Mount without an answer: fails after 2 min, and is undone when the volume has no other user', async (t) => {
