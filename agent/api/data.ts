@@ -11,8 +11,9 @@ import { emptyReply, json, streamReply } from '#proto/http/types.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import { hostPathContent } from '../core/files/helpers/host-path-job.ts';
 import { isLocalPath } from '../core/linux/files/local-paths.ts';
-import { listeningPorts } from '../core/linux/net/procnet.ts';
+import { openSockets } from '../core/linux/net/procnet.ts';
 import type { Engine } from '../core/open-engine.ts';
+import { servedPortsOf } from '../net/program-ports.ts';
 import { namesOf } from '../volumes/access.ts';
 import { EngineDisk } from '../volumes/engine-disk.ts';
 
@@ -72,8 +73,12 @@ async function survey(modules: Engine['modules'], asked: SurveyRequest): Promise
     Containers: asked.Containers ? plainWriters(modules) : [],
     Volumes,
     Paths,
-    ...(asked.Ports && { Ports: [...listeningPorts(process.pid)] }),
+    ...(asked.Ports && { Ports: programPorts('tcp'), UdpPorts: programPorts('udp') }),
   };
+}
+
+function programPorts(protocol: 'tcp' | 'udp'): number[] {
+  return [...servedPortsOf(openSockets('self', protocol))];
 }
 
 function plainWriters({ containers }: Engine['modules']): SurveyReply['Containers'] {

@@ -35,33 +35,46 @@ import type { ServiceViewOpts } from './convert/service-view.ts';
 import { serviceView } from './convert/service-view.ts';
 import { type Handlers, versionQuery } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
+import type { NodeCallModules } from './node-call.ts';
+import { withSurvey } from './survey.ts';
 
-export function serviceRoutes({ reads, writes }: Handlers): Route[] {
+type Modules = ManagerApiModules & NodeCallModules;
+
+export function serviceRoutes({ reads, writes }: Handlers, { clock }: Pick<Modules, 'clock'>): Route[] {
   return [
     route('GET /services', 'view', reads(listServices)),
-    route('POST /services/create', 'deploy', writes(create)),
+    route(
+      'POST /services/create',
+      'deploy',
+      writes((manager, request) => create({ ...manager, clock }, request)),
+    ),
     route('GET /services/{id}', 'view', reads(inspectService)),
-    route('POST /services/{id}/update', 'deploy', writes(update)),
+    route(
+      'POST /services/{id}/update',
+      'deploy',
+      writes((manager, request) => update({ ...manager, clock }, request)),
+    ),
     route('DELETE /services/{id}', 'deploy', writes(remove)),
     implement('POST /shoal/services/{id}/rebalance', writes(rebalance)),
     implement('POST /shoal/services/{id}/run', writes(run)),
   ];
 }
 
-async function create({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function create(modules: Modules, request: ApiRequest): Promise<Reply> {
   const spec = await specOf(request);
   request.note({ object: spec.name });
-  const { id, warnings } = await control.services.create(spec, askedBy(request));
+  const { id, warnings } = await modules.control.services.create(spec, askedBy(modules, request));
   return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 
-async function update({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function update(modules: Modules, request: ApiRequest): Promise<Reply> {
+  const { control, store } = modules;
   const id = request.ref;
   const version = versionQuery(request, 'service');
   const authFrom = authFromQuery(request.query.get('registryAuthFrom') ?? '');
   if (isRollback(request.query.get('rollback') ?? ''))
     return json({ Warnings: shownWarnings(await control.rollouts.rollBack(id, version)) });
-  const by = { ...askedBy(request), authFrom, isAlone: isServiceUpdate(request) };
+  const by = { ...askedBy(modules, request), authFrom, isAlone: isServiceUpdate(request) };
   const given = await specOf(request);
   const stored = findService(store.view(), id).spec;
   const { spec, kept } = withDroppedSettings(given, stored, request.headers['user-agent']);
@@ -124,9 +137,17 @@ async function specOf(request: ApiRequest): Promise<ServiceSpec> {
   return decodeBody(serviceSpec, body);
 }
 
-function askedBy(request: ApiRequest): ServiceRequestOpts {
+function askedBy(modules: Modules, request: ApiRequest): ServiceRequestOpts {
   const auth = registryAuth(request.headers);
-  return { signal: request.signal, pin: pinRequestOf(request), ...(auth && { auth }) };
+  const { signal, caller } = request;
+  const isConfined = !caller.rights.isAdministrator;
+  return {
+    signal,
+    pin: pinRequestOf(request),
+    survey: (specs, authorise) =>
+      withSurvey(modules.store.view(), specs, { isConfined, signal, authorise }, modules),
+    ...(auth && { auth }),
+  };
 }
 
 /** Since this API version clients resolve images themselves, and print Docker's warning if they cannot. */

@@ -2,16 +2,16 @@ import type { SurveyReply, SurveyRequest } from '#proto/api/node.ts';
 import { asWarning } from '#proto/text/deployment-problems.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { nodeFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
-import { type NodeCallModules, nameOf } from '../../api/node-call.ts';
-import { surveyNode } from '../../api/node-survey.ts';
-import { newPortsOf } from '../../control/preparation/node-ports.ts';
-import { storageChangesOf } from '../../control/preparation/places/storage.ts';
-import { type NodeSurvey, undecidedPathsOf } from '../../control/preparation/places/survey.ts';
-import { mayBeTied } from '../../control/preparation/places/ties.ts';
-import { newDataOf } from '../../control/preparation/places/writers.ts';
-import { countedUsage } from '../../leader/usage-counters.ts';
-import { type StoreView, wholeOf } from '../../store/view.ts';
-import type { StackRequest } from '../control/request.ts';
+import { newPortsOf } from '../control/preparation/node-ports.ts';
+import { storageChangesOf } from '../control/preparation/places/storage.ts';
+import { type NodeSurvey, undecidedPathsOf } from '../control/preparation/places/survey.ts';
+import { mayBeTied } from '../control/preparation/places/ties.ts';
+import { newWritersOf } from '../control/preparation/places/writers.ts';
+import type { SpecsRequest } from '../control/preparation/request.ts';
+import { countedUsage } from '../leader/usage-counters.ts';
+import { type StoreView, wholeOf } from '../store/view.ts';
+import { type NodeCallModules, nameOf } from './node-call.ts';
+import { surveyNode } from './node-survey.ts';
 
 const NAMES_MAX = 5;
 
@@ -23,12 +23,12 @@ export interface SurveyOpts {
 }
 
 /** Returns the request with what the nodes know of its data and ports. Asks no node if none of these is new. */
-export async function withSurvey(
+export async function withSurvey<Request extends SpecsRequest>(
   view: StoreView,
-  request: StackRequest,
+  request: Request,
   { isConfined, signal, authorise }: SurveyOpts,
   modules: NodeCallModules,
-): Promise<StackRequest> {
+): Promise<Request> {
   const questions = questionsOf(view, request);
   const isAboutData = questions.Containers || questions.Volumes.length + questions.Paths.length > 0;
   const isAsked = isAboutData || questions.Ports;
@@ -57,9 +57,9 @@ function mayAnswer({ status, description }: Node): boolean {
   return status.state !== 'down' && Boolean(description?.peerAddr);
 }
 
-function questionsOf(view: StoreView, { stack, services }: StackRequest): SurveyRequest {
+function questionsOf(view: StoreView, { stack, services }: SpecsRequest): SurveyRequest {
   return {
-    Containers: newDataOf(view, stack, services).length > 0,
+    Containers: newWritersOf(view, stack, services).length > 0,
     Volumes: storageChangesOf(view, stack, services).map(({ name }) => name),
     Paths: [...new Set(services.filter(mayBeTied).flatMap((spec) => undecidedPathsOf(view, spec)))],
     Ports: services.some((spec) => newPortsOf(view, spec).length > 0),
@@ -71,12 +71,15 @@ function silenceWarnings(silent: readonly Node[], isAboutData: boolean): string[
   const names = silent.slice(0, NAMES_MAX).map(nameOf).join(', ');
   const more = silent.length > NAMES_MAX ? ` and ${silent.length - NAMES_MAX} more` : '';
   const unknown = isAboutData
-    ? "the stack's data is there, or a container writes to it"
-    : "a program there uses the stack's new ports";
-  return [`no response from ${names}${more}: the plan does not know whether ${unknown}`];
+    ? 'the data is there, or a container writes to it'
+    : 'a program there uses the new ports';
+  return [`no response from ${names}${more}: it is unknown whether ${unknown}`];
 }
 
-function surveyOf({ id }: Node, { Containers, Volumes, Paths, Ports = [] }: SurveyReply): NodeSurvey {
+function surveyOf(
+  { id }: Node,
+  { Containers, Volumes, Paths, Ports = [], UdpPorts = [] }: SurveyReply,
+): NodeSurvey {
   return {
     nodeId: id,
     containers: Containers.map((each) => ({
@@ -91,5 +94,6 @@ function surveyOf({ id }: Node, { Containers, Volumes, Paths, Ports = [] }: Surv
     ),
     paths: new Map(Paths.map(({ Path, Content }) => [Path, Content])),
     ports: [...Ports],
+    udpPorts: [...UdpPorts],
   };
 }

@@ -27,6 +27,7 @@ import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
 import { SCHEDULED, shownUpdateOf } from '../orchestrator/updates/shown-status.ts';
 import { NOT_UPDATED, resumeChanges } from '../orchestrator/updates/spec-writes.ts';
+import { hasSeveralTasks } from '../orchestrator/volumes/sharing.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -37,6 +38,7 @@ import { withCheckedContent } from './images/content.ts';
 import { checkImages } from './images/use.ts';
 import { findService } from './lookup.ts';
 import { overwriteWarnings, refuseOverwrittenChange } from './pending-deployments.ts';
+import { type PreparedService, prepareService, type Surveyor } from './preparation/service.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import { checkRoutes, routeProblems } from './routes/checks.ts';
 import { authWarnings } from './routes/forward-auth.ts';
@@ -61,6 +63,8 @@ export interface ServicesModules {
   readonly random: Random;
   readonly log: Log;
   readonly numbering: Pick<DeploymentNumbering, 'write'>;
+  /** Throws what the store would throw if the caller may not make these changes. Writes nothing. */
+  readonly checkCaller?: (changes: readonly Change[]) => void;
 }
 
 export interface ServiceRequestOpts {
@@ -71,6 +75,8 @@ export interface ServiceRequestOpts {
   readonly pin?: PinRequest;
   /** The request is known to be no part of a `docker stack deploy`. */
   readonly isAlone?: boolean;
+  /** Without it, no node is asked about its data and ports. */
+  readonly survey?: Surveyor;
   readonly signal?: AbortSignal;
 }
 
@@ -105,9 +111,9 @@ export class Services {
     checkServiceSpec(named);
     this.#check(named);
     refuseTakenName(view, named.name);
-    const { task, warnings } = await this.#pinned(undefined, named, by);
-    const { spec, warnings: ofScale } = withAllowedScale({ ...named, task });
     const id = newId<'service'>(random);
+    const { spec: prepared, warnings } = await this.#prepared(id, undefined, named, by);
+    const { spec, warnings: ofScale } = withAllowedScale(prepared);
     await this.#insert({ id, spec });
     return { id, warnings: [...this.#specWarnings(id, spec), ...warnings, ...ofScale] };
   }
@@ -159,13 +165,13 @@ export class Services {
     expectVersion(service, version);
     this.#check(named, service.id);
     refuseSecondWriter(service, named);
-    const { task, warnings } = await this.#pinned(service, named, by);
+    const { spec, warnings } = await this.#prepared(service.id, service, named, by);
     let ofWrite: Warnings = [];
-    await this.#write({ ...named, task }, service, async (expects) => {
+    await this.#write(spec, service, async (expects) => {
       // The leader may have scaled the service since.
       const present = findService(store.view(), service.id);
       expectVersion(present, version);
-      const allowed = withAllowedScale({ ...named, task }, present.spec);
+      const allowed = withAllowedScale(spec, present.spec);
       refuseOverwrittenChange(store.view(), present, allowed.spec);
       ofWrite = [...allowed.warnings, ...overwriteWarnings(store.view(), present, allowed.spec)];
       const own: Expectation = { table: 'service', id: service.id, version };
@@ -179,7 +185,7 @@ export class Services {
     const ofStop = service.stopped
       ? [`service ${named.name} is stopped: the change takes effect with "shoal start ${named.name}"`]
       : [];
-    return [...this.#specWarnings(service.id, named), ...warnings, ...ofWrite, ...ofStop];
+    return [...this.#specWarnings(service.id, spec), ...warnings, ...ofWrite, ...ofStop];
   }
 
   /**
@@ -218,6 +224,25 @@ export class Services {
       ...authWarnings(store.view(), spec),
       ...certificateWarnings(store.view(), spec, clock.wallMs()),
     ];
+  }
+
+  /** Returns the spec with its image pinned, and with what keeps its data. */
+  async #prepared(
+    id: ServiceId,
+    before: Service | undefined,
+    named: ServiceSpec,
+    by: ServiceRequestOpts,
+  ): Promise<PreparedService> {
+    const { task, warnings } = await this.#pinned(before, named, by);
+    const spec = { ...named, task };
+    // Scaling may be urgent, so it waits for no node.
+    if (before && isScaledOnly(before.spec, spec) && hasSeveralTasks(before.spec) === hasSeveralTasks(spec))
+      return { spec, warnings };
+    const authorise = (): void =>
+      this.#modules.checkCaller?.([{ kind: 'putService', service: { id, spec } }]);
+    const opts = { ...by, authorise, readsImages: this.#opts.pinImages };
+    const prepared = await prepareService(spec, before, opts, this.#modules);
+    return { spec: prepared.spec, warnings: [...warnings, ...prepared.warnings] };
   }
 
   async #pinned(

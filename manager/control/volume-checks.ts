@@ -20,6 +20,8 @@ const WARNINGS_MAX = 20;
 
 const NOT_FOLLOWED = `${VOLUME_SETTINGS.follows.label}=false`;
 
+export const SECOND_WRITER_WAY = `give the service the label ${SERVICE_SETTINGS.accepts.label}=second-writer, with "docker service update --label-add" or under deploy.labels`;
+
 /** Throws INVALID_ARGUMENT for an invalid setting among a mount's labels. A value with a template differs by task, so it passes. */
 export function checkVolumeLabels({ volume }: Mount): void {
   const plain = Object.entries(volume?.labels ?? {}).filter(([, value]) => !value.includes('{{'));
@@ -43,10 +45,7 @@ export function volumeWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec
 /** Throws FAILED_PRECONDITION if a change gives a service's data a second writer, and its label does not accept that. */
 export function refuseSecondWriter(service: Service, after: ServiceSpec): void {
   const text = acceptsByLabel(after, 'second-writer') ? undefined : secondWriterText(service, after);
-  if (text !== undefined)
-    throw refused(
-      `${text}. If you mean it, give the service the label ${SERVICE_SETTINGS.accepts.label}=second-writer, with "docker service update --label-add" or under deploy.labels`,
-    );
+  if (text !== undefined) throw refused(`${text}. If you mean it, ${SECOND_WRITER_WAY}`);
 }
 
 function dumpWarnings({ source, volume }: NamedMount): string[] {

@@ -28,7 +28,7 @@ import { DnsSettings } from '../ingress/dns/control.ts';
 import { providerOf } from '../ingress/dns/login.ts';
 import { Lifecycle } from '../lifecycle/control.ts';
 import { AlertSettings } from '../observe/alerts/settings.ts';
-import { guardedStore } from '../projects/guard.ts';
+import { admitted, guardedStore } from '../projects/guard.ts';
 import { RestoreTests } from '../restore-tests/control.ts';
 import type { Store } from '../store/view.ts';
 import { Volumes } from '../volumes/control.ts';
@@ -91,7 +91,12 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): WholeC
       const own = guardedStore(store, requester, guarded);
       return {
         ...control,
-        ...controlOfObjects(opts, { ...shared, store: own, numbering: shared.numbering.through(own) }),
+        ...controlOfObjects(opts, {
+          ...shared,
+          store: own,
+          numbering: shared.numbering.through(own),
+          checkCaller: (changes) => void admitted(store, requester.caller, changes),
+        }),
         volumes: control.volumes.through(own),
         checkDeployment: (prepared) => checkDeployment(store, requester.caller, prepared, clock.wallMs()),
       };

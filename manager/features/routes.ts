@@ -78,7 +78,7 @@ export function leaderRoutes(modules: FeatureModules): Route[] {
 function plannedRoutes(modules: ClusterApiModules<WholeManager>): Route[] {
   const handlers = handlersOf(modules);
   return [
-    ...serviceRoutes(handlers),
+    ...serviceRoutes(handlers, modules),
     ...secretAndConfigRoutes(handlers),
     ...nodeRoutes(handlers),
     ...volumeRoutes(handlers, modules),
@@ -91,7 +91,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Ro
   return [
     ...swarmRoutes(handlers, modules),
     ...nodeRoutes(handlers),
-    ...serviceRoutes(handlers),
+    ...serviceRoutes(handlers, modules),
     ...taskRoutes(handlers),
     ...logRoutes(handlers),
     ...secretAndConfigRoutes(handlers),

@@ -1,7 +1,10 @@
 import { projectOfName } from '#proto/types/access/owners.ts';
 import { ownerKey } from '#proto/types/access/project.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
+import { replicasMaxOf } from '#proto/types/dangers.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { stackOf } from '../orchestrator/stacks.ts';
+import { isDerivedVolume } from '../orchestrator/volumes/derived.ts';
 import type { StoreView } from '../store/view.ts';
 import { type OwnedSpec, ownedNames } from './names.ts';
 
@@ -19,10 +22,22 @@ export const VOLUME_NAME = /^(?![0-9a-f]{64}$|.*\.aside-\d+$)[a-zA-Z0-9][a-zA-Z0
 /** Text up to the service's name or a literal, as one-off tasks write that name. */
 const KNOWN_START = /^([^{\s]*)\{\{\s*(?:\.Service\.Name|"([\w.-]*)")\s*\}\}/;
 
-export function volumeNamesOf({ name, task }: ServiceSpec): VolumeNames[] {
-  return (task.container.mounts ?? []).flatMap(({ type, source }) => {
+/** Each of these replicas takes an owner's row for each volume. */
+const NAMED_SLOTS_MAX = 100;
+
+export function volumeNamesOf(spec: ServiceSpec): VolumeNames[] {
+  const slots = Math.max(replicasMaxOf(spec), 1);
+  return (spec.task.container.mounts ?? []).flatMap((mount) => {
+    const { type, source } = mount;
     if (type !== 'volume' || !source) return [];
-    const filled = withKnownStart(source, name);
+    // No stack reserves the names that the managers give to the anonymous volumes of this service.
+    if (stackOf({ spec }) === undefined && isDerivedVolume(spec, mount) && slots <= NAMED_SLOTS_MAX)
+      return Array.from({ length: slots }, (_, at) => ({
+        source,
+        text: source.replace('{{.Task.Slot}}', `${at + 1}`),
+        isPrefix: false,
+      }));
+    const filled = withKnownStart(source, spec.name);
     // Any other action can give any text, and `{{-` trims the spaces before it.
     const [text = ''] = filled.split('{{', 1);
     return { source, text: text === filled ? text : text.trimEnd(), isPrefix: text !== filled };

@@ -30,6 +30,8 @@ export interface SurveyReply {
   readonly Paths: readonly { readonly Path: string; readonly Content: HostPathContent }[];
   /** The TCP ports on which the node's programs listen, except on loopback. Absent unless asked for. */
   readonly Ports?: readonly number[];
+  /** The same for UDP. */
+  readonly UdpPorts?: readonly number[];
 }
 
 /** The files that both directories have with different contents. */

@@ -149,7 +149,7 @@ async function createService({ at }: TestCluster): Promise<number> {
     return withMembers(own, { services: watched('control.services', own.services, ['create']) });
   };
   const api = { store, consensus: at.log, control: { for: watchedFor } } as unknown as ManagerApiModules;
-  const routes = serviceRoutes(handlersOf({ ...shared, manager: () => api }));
+  const routes = serviceRoutes(handlersOf({ ...shared, manager: () => api }), shared);
   const template = { ContainerSpec: { Image: 'web:1' }, Placement: { Constraints: ['node.role==worker'] } };
   const body = Buffer.from(JSON.stringify({ Name: 'web', TaskTemplate: template }));
   const headers = { 'content-type': 'application/json', 'content-length': `${body.length}` };

@@ -25,7 +25,7 @@ export async function withImageVolumes<Request extends SpecsRequest>(
   );
   const running = accepted
     .flatMap(({ name }) => view.services.byName(name)?.spec ?? [])
-    .filter((spec) => stackOf({ spec }) === stack);
+    .filter((spec) => (stackOf({ spec }) ?? '') === stack);
   // If two specs have one image, the requested one has the newer login.
   const byImage = new Map([...running, ...accepted].map((spec) => [imageOf(spec), spec]));
   const entries = [...byImage].map(

@@ -17,7 +17,7 @@ export function unnamedPathsOf(spec: ServiceSpec, declared: readonly string[]): 
   return [...mounts.filter(isUnnamed).map(pathOf), ...declared.filter((path) => !taken.has(path))].sort();
 }
 
-/** Returns the paths of the volumes that an earlier deployment has named. */
+/** Returns the paths of the volumes that an earlier preparation has named. */
 export function derivedPathsOf(spec: ServiceSpec | undefined): string[] {
   return spec?.task.container.mounts?.filter((mount) => isDerivedVolume(spec, mount)).map(pathOf) ?? [];
 }
@@ -42,9 +42,11 @@ export function withLastingVolumes(
     const labels = {
       ...(overlaps && { [VOLUME_SETTINGS.allowsOverlap.label]: 'true' }),
       ...volume?.labels,
-      [STACK_LABEL]: stack,
+      ...(stack !== '' && { [STACK_LABEL]: stack }),
     };
-    return { ...own, target, source: derivedVolumeName(spec, target), volume: { ...volume, labels } };
+    const options = { ...volume, ...(Object.keys(labels).length > 0 && { labels }) };
+    const source = derivedVolumeName(spec, target);
+    return { ...own, target, source, ...(Object.keys(options).length > 0 && { volume: options }) };
   });
   const others = mounts.filter((mount) => !paths.includes(pathOf(mount)));
   const withMounts = {

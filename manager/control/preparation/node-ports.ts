@@ -2,28 +2,27 @@ import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import { routedSpecsOf } from '../../orchestrator/routes/book.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
-import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
-import type { SpecsDraft, SpecsRequest } from './request.ts';
+import { presentSpecsOf, type SpecsDraft, type SpecsRequest } from './request.ts';
 
 /* An ingress port is forwarded without a socket, so it would silently take the clients of a node's program, such as sshd. */
 
-/** Returns the TCP ingress ports of a spec on which Shoal's proxies cannot be listening. */
-export function newPortsOf(view: StoreView, { endpoint }: ServiceSpec): number[] {
-  const wanted = numbersOf(endpoint?.ports);
+/** Returns the ingress ports of a spec, such as `22/tcp`, on which Shoal's proxies cannot be listening. */
+export function newPortsOf(view: StoreView, { endpoint }: ServiceSpec): string[] {
+  const wanted = namesOf(endpoint?.ports);
   const whole = wholeOf(view);
   if (wanted.length === 0) return [];
   const { httpPort, httpsPort } = swarmSettingsOf(whole.cluster?.spec);
   const known = new Set([
-    ...[...whole.services.all()].flatMap((service) => numbersOf(service.endpoint?.ports)),
-    ...(routedSpecsOf(whole).length > 0 ? [httpPort, httpsPort] : []),
+    ...[...whole.services.all()].flatMap((service) => namesOf(service.endpoint?.ports)),
+    ...(routedSpecsOf(whole).length > 0 ? [`${httpPort}/tcp`, `${httpsPort}/tcp`] : []),
   ]);
   return wanted.filter((port) => !known.has(port));
 }
 
-function numbersOf(ports: readonly PortConfig[] = []): number[] {
+function namesOf(ports: readonly PortConfig[] = []): string[] {
   return ports.flatMap(({ protocol, publishMode, publishedPort }) =>
-    protocol === 'tcp' && publishMode === 'ingress' && publishedPort ? publishedPort : [],
+    publishMode === 'ingress' && publishedPort ? `${publishedPort}/${protocol}` : [],
   );
 }
 
@@ -33,9 +32,9 @@ function leavesHostNetwork(view: StoreView, { stack, services, inactive, setting
     networkIdsOf(task).some(
       (id) => (view.networks.get(id) ?? view.networks.byName(id))?.spec.driver === 'host',
     );
-  return servicesOfStack(view, stack)
-    .filter(({ spec }) => isOnHost(spec))
-    .some(({ spec: { name } }) => {
+  return presentSpecsOf(view, stack, services)
+    .filter(isOnHost)
+    .some(({ name }) => {
       const next = services.find((spec) => spec.name === name);
       return next ? !isOnHost(next) : !settings.keepsOthers && !inactive?.includes(name);
     });
@@ -44,16 +43,19 @@ function leavesHostNetwork(view: StoreView, { stack, services, inactive, setting
 /** Refuses, for each service, the first new port on which a program of a node listens. */
 export function checkNodePorts({ view, findings }: SpecsDraft, request: SpecsRequest): void {
   const { services, survey } = request;
-  const used = survey?.nodes.flatMap(({ nodeId, ports = [] }) => ports.map((port) => ({ nodeId, port })));
+  const used = survey?.nodes.flatMap(({ nodeId, ports = [], udpPorts = [] }) => [
+    ...ports.map((port) => ({ nodeId, port, protocol: 'tcp' as const })),
+    ...udpPorts.map((port) => ({ nodeId, port, protocol: 'udp' as const })),
+  ]);
   if (!used?.length || leavesHostNetwork(wholeOf(view), request)) return;
   for (const spec of services) {
     const wanted = new Set(newPortsOf(view, spec));
-    const taken = used.find(({ port }) => wanted.has(port));
+    const taken = used.find(({ port, protocol }) => wanted.has(`${port}/${protocol}`));
     if (taken === undefined) continue;
     const node = nodeNameOf(view.nodes, taken.nodeId);
     findings.add(
       { service: spec.name, key: 'ports' },
-      `port ${taken.port}/tcp is already in use by a program on ${node}, which would become unreachable: publish another port, or stop the program. To find it, run "ss -ltnp sport = :${taken.port}" on ${node}`,
+      `port ${taken.port}/${taken.protocol} is already in use by a program on ${node}, which would become unreachable: publish another port, or stop the program. To find it, run "ss -l${taken.protocol[0]}np sport = :${taken.port}" on ${node}`,
     );
   }
 }

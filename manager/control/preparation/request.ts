@@ -1,12 +1,14 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
-import type { Findings } from '#proto/text/deployment-problems.ts';
+import type { Findings, StackWarning } from '#proto/text/deployment-problems.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Survey } from './places/survey.ts';
 
 /** The specs that one request writes, and what is known of their images and nodes. */
 export interface SpecsRequest {
+  /** Empty for a service outside stacks. */
   readonly stack: string;
   readonly services: readonly ServiceSpec[];
   /** The names of the services whose images are not looked up. */
@@ -23,6 +25,7 @@ export interface SpecsRequest {
   readonly survey?: Survey;
   /** What earlier steps have found. */
   readonly problems: readonly StackProblem[];
+  readonly warnings: readonly StackWarning[];
 }
 
 /** The paths of `VOLUME` in an image, or why they are unknown. */
@@ -35,4 +38,10 @@ export interface SpecsDraft {
   readonly stack: string;
   readonly view: StoreView;
   readonly findings: Findings;
+}
+
+/** Returns the stored specs of a stack. A service outside stacks counts as a stack of its own. */
+export function presentSpecsOf(view: StoreView, stack: string, specs: readonly ServiceSpec[]): ServiceSpec[] {
+  if (stack !== '') return servicesOfStack(view, stack).map(({ spec }) => spec);
+  return specs.flatMap(({ name }) => view.services.byName(name)?.spec ?? []);
 }

@@ -8,7 +8,9 @@ import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { dangerAt } from '../../control/acceptance.ts';
 import { pendingSpecsOf } from '../../control/pending-deployments.ts';
+import { foreignWriters, lostMounts } from '../../control/preparation/data-dangers.ts';
 import { volumeMountsOf } from '../../control/preparation/mounts.ts';
+import { hiddenFolders, leftFolders } from '../../control/preparation/places/lines.ts';
 import { isTie } from '../../control/preparation/places/shared-volumes.ts';
 import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
@@ -20,9 +22,8 @@ import type { StoreView } from '../../store/view.ts';
 import { imageBeforeMove } from '../control/images.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { isPublishedBy } from '../plan/conflicts.ts';
-import { abandonsData, foreignWriters, lostMounts, revivedData } from './data-dangers.ts';
+import { abandonsData, revivedData } from './data-dangers.ts';
 import { createdServicesOf, type Outline, type ServiceWrite } from './outline.ts';
-import { hiddenFolders, leftFolders } from './places.ts';
 
 /** A range of ports can have thousands. */
 const PORTS_NAMED_MAX = 5;

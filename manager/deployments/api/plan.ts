@@ -11,6 +11,7 @@ import { shortName } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { withAccepted } from '../../control/acceptance.ts';
 import { certificateWarnings } from '../../control/certificates/status.ts';
+import { placeLines } from '../../control/preparation/places/lines.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { volumeWarnings } from '../../control/volume-checks.ts';
 import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
@@ -40,7 +41,6 @@ import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { clashWarnings } from './name-clashes.ts';
 import { createdServicesOf, type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
-import { placeLines } from './places.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
 import { stopProblems, stoppedNamesOf } from './stops.ts';
 import { roomWarningsOf } from './task-warnings.ts';
@@ -75,7 +75,12 @@ export async function planStack(
   const Routes = routePlans(before, prepared);
   const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
   const Stopped = stoppedNamesOf(before, outline.deployment);
-  const Places = placeLines(before, prepared, outline);
+  const Places = placeLines(
+    before,
+    prepared.stack,
+    prepared.spec.services,
+    outline.writes.map(({ spec }) => spec),
+  );
   return {
     Stack: stack,
     ...effects,

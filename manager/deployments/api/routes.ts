@@ -13,6 +13,7 @@ import type { Deployment } from '#proto/types/deployment.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { type Handlers, numberQuery } from '../../api/handlers.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
+import { withSurvey } from '../../api/survey.ts';
 import { refuseDangers } from '../../control/acceptance.ts';
 import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
@@ -32,7 +33,6 @@ import { removalRoutes } from './removal.ts';
 import { decodeStackRequest } from './request.ts';
 import { listStacks } from './stack-list.ts';
 import { findDeployment, nextStatus } from './status.ts';
-import { withSurvey } from './survey.ts';
 
 type Modules = DeploymentManager & Pick<ClusterApiModules<DeploymentManager>, 'clock'>;
 

@@ -1,17 +1,8 @@
 import type { Service } from '#proto/types/objects.ts';
-import { volumeMountsOf } from '../../control/preparation/mounts.ts';
+import { hasVolume, volumeMountsOf } from '../../control/preparation/mounts.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
-import type { StoreView } from '../../store/view.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
-
-/** Whether a node has reported a volume of this name. */
-export function hasVolume({ volumes }: StoreView, name: string): boolean {
-  const volume = volumes.get(name);
-  return (
-    volume?.data?.nodeId !== undefined || volume?.copies.some(({ folder }) => folder !== undefined) === true
-  );
-}
 
 /**
  * Finds external volumes that do not exist, and volumes of other stacks that are not declared as external. A volume that the

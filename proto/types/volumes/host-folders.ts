@@ -5,8 +5,8 @@ import { isLocalDriver, mountedKindOf, mountsNothing } from './driver-options.ts
 
 /* The folders of the host that a service mounts, and the node to which they tie it. */
 
-/** What a node has at a path. `special`: a socket, a device or a pipe. A missing path is `empty`. */
-export type HostPathContent = 'network' | 'special' | 'files' | 'empty';
+/** What a node has at a path. `special`: a socket, a device or a pipe. */
+export type HostPathContent = 'network' | 'special' | 'files' | 'empty' | 'missing';
 
 export interface HostFolder {
   /** Absolute, without a slash at the end. */

@@ -11,7 +11,7 @@ const SHARED =
 export function hostPathContent(path: string): HostPathContent {
   const { real, exists } = nearestOf(path);
   if (isOnNetwork(readMounts(), real)) return 'network';
-  if (!exists) return 'empty';
+  if (!exists) return 'missing';
   const stats = statSync(real);
   if (!stats.isDirectory()) return stats.isFile() ? 'files' : 'special';
   const folder = opendirSync(real);

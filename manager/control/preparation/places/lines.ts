@@ -12,39 +12,41 @@ import {
   tiedNodeOf,
 } from '#proto/types/volumes/host-folders.ts';
 import type { NamedMount } from '#proto/types/volumes/rules.ts';
-import { nodesOfTasks } from '../../control/preparation/places/task-nodes.ts';
-import { nodeNameOf } from '../../orchestrator/slots.ts';
-import { FREEING_LABEL } from '../../orchestrator/volumes/host-folders.ts';
-import { hasSeveralTasks, spreadingOf } from '../../orchestrator/volumes/sharing.ts';
-import { commonMountsOf, gathersAt, isFollowable } from '../../orchestrator/volumes/spec-groups.ts';
-import type { StoreView } from '../../store/view.ts';
-import type { PreparedStack } from '../control/prepare.ts';
-import type { Outline } from './outline.ts';
+import { nodeNameOf } from '../../../orchestrator/slots.ts';
+import { FREEING_LABEL } from '../../../orchestrator/volumes/host-folders.ts';
+import { hasSeveralTasks, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
+import { commonMountsOf, gathersAt, isFollowable } from '../../../orchestrator/volumes/spec-groups.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { nodesOfTasks } from './task-nodes.ts';
 
-/* Says in a plan which services share a node for the sake of their data, and which do not share their data. */
+/* Says which services share a node for the sake of their data, and which do not share their data. */
 
 interface Context {
   readonly view: StoreView;
   readonly stack: string;
 }
 
-/** Returns a line for each volume and host folder of the services that a deployment writes, if its place matters. */
-export function placeLines(view: StoreView, { stack, spec }: PreparedStack, { writes }: Outline): string[] {
-  const written = writes.map((write) => write.spec);
+/** Returns a line for each volume and host folder of the `written` ones among `specs`, if its place matters. */
+export function placeLines(
+  view: StoreView,
+  stack: string,
+  specs: readonly ServiceSpec[],
+  written: readonly ServiceSpec[],
+): string[] {
   const names = new Set(written.flatMap(commonMountsOf).map(({ source }) => source));
   const paths = new Set(written.flatMap(hostFoldersOf).map(({ path }) => path));
-  const all = spec.services.flatMap(hostFoldersOf).flatMap(({ path, writes }) => (writes ? path : []));
+  const all = specs.flatMap(hostFoldersOf).flatMap(({ path, writes }) => (writes ? path : []));
   const roots = [...new Set(all)].filter(
     (path) => !all.some((other) => other !== path && isWithin(path, other)),
   );
   const context = { view, stack };
   return [
-    ...[...names].flatMap((name) => volumeLine(context, name, spec.services) ?? []),
+    ...[...names].flatMap((name) => volumeLine(context, name, specs) ?? []),
     ...roots
       .filter((root) => [...paths].some((path) => isWithin(path, root)))
-      .flatMap((root) => folderLine(context, root, spec.services) ?? []),
+      .flatMap((root) => folderLine(context, root, specs) ?? []),
     ...[...new Set(written.flatMap(nodeVolumesOf).map(({ path }) => path))].flatMap((name) =>
-      nodeVolumeLines(context, name, spec.services),
+      nodeVolumeLines(context, name, specs),
     ),
   ];
 }

@@ -2,10 +2,9 @@ import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
-import { servicesOfStack } from '../../../orchestrator/stacks.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { volumeMountsOf } from '../mounts.ts';
-import type { SpecsDraft } from '../request.ts';
+import { presentSpecsOf, type SpecsDraft } from '../request.ts';
 import { type Storage, type Survey, storageOf } from './survey.ts';
 
 /* A node keeps the driver and options with which it has created a volume, so a deployment that changes them is refused. */
@@ -26,7 +25,7 @@ export function storageChangesOf(
   stack: string,
   specs: readonly ServiceSpec[],
 ): StorageChange[] {
-  const mounts = servicesOfStack(view, stack).flatMap(({ spec }) => volumeMountsOf(spec));
+  const mounts = presentSpecsOf(view, stack, specs).flatMap(volumeMountsOf);
   const changes = specs.flatMap((spec) =>
     volumeMountsOf(spec).flatMap((mount): StorageChange[] => {
       const wanted = storageOf(mount);

@@ -25,6 +25,7 @@ export interface NodeSurvey {
   readonly paths: ReadonlyMap<string, HostPathContent>;
   /** The TCP ports on which its programs listen. */
   readonly ports?: readonly number[];
+  readonly udpPorts?: readonly number[];
 }
 
 /** A running container outside services, with its writable mounts. */

@@ -1,5 +1,5 @@
 import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
-import { projectOfName } from '#proto/types/access/owners.ts';
+import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
@@ -7,6 +7,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import {
   type HostPathContent,
+  hostFoldersIn,
   hostFoldersOf,
   isWithin,
   nodeFoldersOf,
@@ -29,7 +30,7 @@ import { nodesOfTasks } from './task-nodes.ts';
 
 /*
  * Ties the services that write to a folder of the host, or share it, to one node. The tie is a constraint in the spec that
- * the deployment stores: it replaces no task on that node, volumes of the same tasks move there, and a rollback restores it.
+ * is stored: it replaces no task on that node, volumes of the same tasks move there, and a rollback restores it.
  * A volume that a node mounts from its own disk or memory counts as such a folder.
  */
 
@@ -219,7 +220,7 @@ class Ties {
     group: readonly ServiceSpec[],
   ): boolean {
     const all = [...specs, ...companions];
-    const suitable = this.#suitable(all);
+    const suitable = this.#withSources(specs, this.#suitable(all));
     const folders = specs.flatMap((spec) => this.#foldersOf(spec));
     const withFiles = this.#nodesWith(folders, 'files');
     const bound = groupsOf(group, (spec) => this.#bondsOf(spec))
@@ -246,6 +247,17 @@ class Ties {
     for (const spec of specs) this.#ties.set(spec, nodeId);
     this.#warnOfOtherFiles(folders, nodeId);
     return true;
+  }
+
+  /** Leaves out the nodes that would reject a task because the source of a bind mount is missing, unless all would. */
+  #withSources(specs: readonly ServiceSpec[], nodeIds: readonly NodeId[]): readonly NodeId[] {
+    const mounts = specs.flatMap(({ task }) => task.container.mounts ?? []);
+    const needed = hostFoldersIn(mounts.filter(({ bind }) => !bind?.createMountpoint)).map(
+      ({ path }) => path,
+    );
+    const lacking = this.#nodesWith(needed, 'missing');
+    const others = nodeIds.filter((id) => !lacking.includes(id));
+    return others.length > 0 ? others : nodeIds;
   }
 
   /** If no node has room, the plan's forecast tells what this one lacks. */
@@ -277,12 +289,19 @@ class Ties {
 
   #suitable(specs: readonly ServiceSpec[]): NodeId[] {
     const whole = wholeOf(this.#view);
-    const isOffManagers =
-      this.#survey.isConfined && !mayUseManagers(whole, projectOfName(whole, 'stack', this.#draft.stack));
+    const isOffManagers = this.#survey.isConfined && !specs.every((spec) => this.#mayUseManagers(spec));
     const checks = specs.map(({ task }) => placementCheckOf(task));
     return [...whole.nodes.all()]
       .filter((node) => checks.every((check) => check(node)) && !(isOffManagers && countsAsManager(node)))
       .map(({ id }) => id);
+  }
+
+  /** A new service outside stacks has no project yet. */
+  #mayUseManagers({ name }: ServiceSpec): boolean {
+    const [whole, { stack }] = [wholeOf(this.#view), this.#draft];
+    if (stack !== '') return mayUseManagers(whole, projectOfName(whole, 'stack', stack));
+    const service = whole.services.byName(name);
+    return service !== undefined && mayUseManagers(whole, projectOf(whole, 'service', service));
   }
 }
 

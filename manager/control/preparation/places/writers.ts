@@ -1,20 +1,19 @@
 import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
-import { hostFoldersOf, isWithin, normalPath } from '#proto/types/volumes/host-folders.ts';
+import { hostFoldersIn, isWithin, normalPath } from '#proto/types/volumes/host-folders.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
-import { servicesOfStack } from '../../../orchestrator/stacks.ts';
 import { FREEING_LABEL } from '../../../orchestrator/volumes/host-folders.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { volumeMountsOf } from '../mounts.ts';
+import { newDataOf, volumeMountsOf } from '../mounts.ts';
 import type { SpecsDraft } from '../request.ts';
 import type { PlainContainer, Survey } from './survey.ts';
 
-/* Refuses a deployment whose tasks would write beside a plain container, or start from a copy of files that still change. */
+/* Refuses specs whose tasks would write beside a plain container, or start from a copy of files that still change. */
 
 const COMPOSE = 'com.docker.compose';
 
-/** The data that a service writes to, and the stack has not mounted so far. */
+/** The data that a service writes to, and the stack has not written to so far. */
 export interface NewData {
   readonly service: string;
   readonly volumes: readonly string[];
@@ -23,32 +22,22 @@ export interface NewData {
   readonly folders: readonly string[];
 }
 
-/** Leaves out what the stack mounts already: refusing would not end a second writer, and only block repairs. */
-export function newDataOf(view: StoreView, stack: string, specs: readonly ServiceSpec[]): NewData[] {
-  const present = servicesOfStack(view, stack).map(({ spec }) => spec);
-  const known = new Set(present.flatMap((spec) => [...writtenVolumesOf(spec), ...writtenPathsOf(spec)]));
-  const isNew = (name: string): boolean => !known.has(name);
+/** Leaves out what the stack writes to already: refusing would not end a second writer, and only block repairs. */
+export function newWritersOf(view: StoreView, stack: string, specs: readonly ServiceSpec[]): NewData[] {
   return specs
-    .map((spec) => ({
-      service: spec.name,
-      volumes: writtenVolumesOf(spec).filter(isNew),
-      paths: writtenPathsOf(spec).filter(isNew),
-      folders: volumeMountsOf(spec).flatMap(
-        ({ source, volume }) => (isNew(source) && volumeSettingsOf(volume).folder) || [],
-      ),
-    }))
+    .map((spec): NewData => {
+      const mounts = newDataOf(view, stack, spec);
+      const volumes = volumeMountsOf({ ...spec, task: { container: { ...spec.task.container, mounts } } });
+      return {
+        service: spec.name,
+        volumes: volumes.flatMap(({ source, volume }) =>
+          volumeSettingsOf(volume).allowsOverlap ? [] : source,
+        ),
+        paths: settingsOf(spec).followsHostFolders ? hostFoldersIn(mounts).map(({ path }) => path) : [],
+        folders: volumes.flatMap(({ volume }) => volumeSettingsOf(volume).folder || []),
+      };
+    })
     .filter(({ volumes, paths }) => volumes.length + paths.length > 0);
-}
-
-function writtenVolumesOf(spec: ServiceSpec): string[] {
-  return volumeMountsOf(spec)
-    .filter(({ readOnly, volume }) => !readOnly && !volumeSettingsOf(volume).allowsOverlap)
-    .map(({ source }) => source);
-}
-
-function writtenPathsOf(spec: ServiceSpec): string[] {
-  if (!settingsOf(spec).followsHostFolders) return [];
-  return hostFoldersOf(spec).flatMap(({ path, writes }) => (writes ? path : []));
 }
 
 export function checkPlainWriters(
@@ -61,7 +50,7 @@ export function checkPlainWriters(
   const containers = survey.nodes.flatMap(({ nodeId, containers }) =>
     containers.map((each) => ({ ...each, nodeId })),
   );
-  for (const data of newDataOf(view, stack, specs))
+  for (const data of newWritersOf(view, stack, specs))
     for (const container of containers) {
       const conflict = conflictOf(view, data, container) ?? copyConflictOf(stack, directory, data, container);
       if (conflict === undefined) continue;

@@ -30,3 +30,26 @@ test("program ports: a lasting conflict is a condition, unless the listener is S
   t.deepEqual(check(22, 25, 53, 80), ['service git publishes port 22/tcp']);
   t.deepEqual(check(2222), []);
 });
+
+test('program ports: a UDP server is a conflict, and the socket of a client is none', (t) => {
+  const conditions = new Conditions({ log: { info: () => undefined, warn: () => undefined } });
+  const socket = { address: '0.0.0.0', remoteAddress: '', unreadBytes: 0 };
+  const sockets = [
+    { ...socket, port: 53, state: 7 },
+    { ...socket, port: 40000, state: 1 },
+  ];
+  let nowMs = 0;
+  const machine = {
+    canBind: () => false,
+    openSockets: (protocol: string) => (protocol === 'udp' ? sockets : []),
+  };
+  const watch = new ProgramPorts({ clock: { monotonicMs: () => nowMs }, machine, conditions });
+  const ports = sockets.map(
+    ({ port }) => ({ protocol: 'udp', publishMode: 'ingress', publishedPort: port, targetPort: 1 }) as const,
+  );
+  for (nowMs of [0, 10_000]) watch.maybeCheck([{ name: 'dns', endpoint: { ports } }], []);
+  t.deepEqual(
+    conditions.list().map(({ message }) => message.replace(/,.*/, '')),
+    ['service dns publishes port 53/udp'],
+  );
+});

@@ -39,7 +39,7 @@ test('host paths: the innermost mount decides whether a path is on a network fil
 test('host paths: folders with files, missing ones and devices are told apart', (t) => {
   const folder = folderWith(t, { a: '' });
   const paths = [folder, join(folder, 'a'), join(folder, 'b/c'), '/dev/null'];
-  t.deepEqual(paths.map(hostPathContent), ['files', 'files', 'empty', 'special']);
+  t.deepEqual(paths.map(hostPathContent), ['files', 'files', 'missing', 'special']);
 });
 
 test('merge: adds missing files, keeps and names differing ones, and follows no link', async (t) => {

@@ -19,7 +19,9 @@ async function create(mount: object, more: object = {}): Promise<Answer> {
 async function warningsOf(mount: object, more?: object): Promise<string> {
   const { status, body } = await create(mount, more);
   if (status !== 201) throw new Error(JSON.stringify(body));
-  return (body as { Warnings: string[] | null }).Warnings?.join('\n') ?? '';
+  // The lab's node answers no survey.
+  const { Warnings } = body as { Warnings: string[] | null };
+  return Warnings?.filter((text) => !text.includes('no response from')).join('\n') ?? '';
 }
 
 test('volume warnings: start-first is overridden for a writable followed volume', async (t) => {
@@ -34,8 +36,10 @@ test('volume warnings: start-first is overridden for a writable followed volume'
   t.is(await warningsOf(labelled({ 'shoal.volume.overlap': 'true' }), START_FIRST), '');
 });
 
-test('volume warnings: several replicas on one name are told to put the slot into it', async (t) => {
-  t.regex(await warningsOf({ Source: 'data' }, replicas(2)), /write the name as data-\{\{\.Task\.Slot\}\}/);
+test('volume warnings: several replicas on one name are told whether they share its files', async (t) => {
+  t.regex(await warningsOf({ Source: 'data' }, replicas(2)), /all tasks of web share it/);
+  const apart = { ...replicas(2), Labels: { 'shoal.volume.shared': 'false' } };
+  t.regex(await warningsOf({ Source: 'data' }, apart), /each node has its own directory/);
   const nfs = {
     Source: 'data',
     VolumeOptions: { DriverConfig: { Options: { type: 'nfs', device: ':/x' } } },
@@ -45,8 +49,8 @@ test('volume warnings: several replicas on one name are told to put the slot int
   t.is(await warningsOf({ Source: 'data' }, { Mode: { Global: {} } }), '');
 });
 
-test('volume warnings: an anonymous volume is told to get a name', async (t) => {
-  t.regex(await warningsOf({}), /the volume at \/data is anonymous.*such as data;/);
+test('volume warnings: an anonymous volume is said to last, unless it is scratch', async (t) => {
+  t.regex(await warningsOf({}), /the data at \/data outlives updates/);
   t.is(await warningsOf(labelled({ 'shoal.volume.follow': 'false' }, '')), '');
 });
 

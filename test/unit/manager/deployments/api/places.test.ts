@@ -327,6 +327,7 @@ test('ports: a new ingress port is refused if a program of a node listens on it'
   });
   const problemsOf = (more?: object) => surveyed(lab, publishing(more), { w1: { ports: [22] } }).problems;
   t.regex(JSON.stringify(problemsOf()), /port 22\/tcp is already in use by a program on w1/);
+  t.is(surveyed(lab, publishing({ Protocol: 'udp' }), { w1: { udpPorts: [22] } }).problems?.length, 1);
   for (const more of [{ PublishedPort: 2222 }, { Protocol: 'udp' }, { PublishMode: 'host' }])
     t.deepEqual(problemsOf(more), []);
   await lab.deploy(publishing());
