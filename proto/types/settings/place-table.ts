@@ -8,17 +8,17 @@ export const PLACE_SETTINGS = {
     label: 'shoal.volume.shared',
     type: BOOLEAN,
     fallback: 'false',
-    help: 'All replicas run where the named volumes of the service are. `shoal deploy` sets this, unless the file has the label.',
+    help: 'All replicas run where the named volumes of the service are. Shoal sets this, unless the service has the label.',
   },
   followsHostFolders: {
     label: 'shoal.host-folder.follow',
     type: BOOLEAN,
     fallback: 'true',
-    help: '`shoal deploy` pins a service with writable bind mounts to the node that has their data. With false, tasks may run on any node.',
+    help: 'Shoal pins a service with writable bind mounts to the node that has their data. With false, tasks may run on any node.',
   },
   hostFolderNode: {
     label: 'shoal.host-folder.node',
     type: plainText('the id of a node'),
-    help: '`shoal deploy` sets this, and a constraint, to the node with the bind mounts of the service.',
+    help: 'Shoal sets this, and a constraint, to the node with the bind mounts of the service.',
   },
 } as const satisfies Record<string, Setting>;
