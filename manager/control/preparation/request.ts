@@ -17,6 +17,8 @@ export interface SpecsRequest {
   readonly inactive?: readonly string[];
   /** The names of the services whose owner has asked for the order start-first. */
   readonly startsFirst?: readonly string[];
+  /** The request is for one service, so each difference from its stored spec is meant to take effect now. */
+  readonly isLiteral?: boolean;
   /** The project's folder on the client, which may run on a node. */
   readonly directory?: string | undefined;
   /** By the name and digest of each image; absent until the images are pinned. */

@@ -61,7 +61,7 @@ export async function prepareService(
   const wanted = withoutTie(given, before?.spec);
   let request: SpecsRequest = {
     ...{ stack: stackOf({ spec: wanted }) ?? '', services: [wanted], settings: { keepsOthers: true } },
-    ...{ unbuilt: [], problems: [], warnings: [] },
+    ...{ isLiteral: true, unbuilt: [], problems: [], warnings: [] },
   };
   if (opts.readsImages && (before === undefined || changesTasks(before, wanted)))
     request = await withImageVolumes(store.view(), request, modules, signal);
@@ -94,7 +94,10 @@ function prepared(view: StoreView, request: SpecsRequest, wanted: ServiceSpec): 
   );
   if (lasting.length > 0) throw invalid(lasting.map(formatProblem).join('\n'));
   const [loss] = dangers.filter(({ Accept }) => Accept);
-  if (loss !== undefined) throw refused(`service ${name}: ${loss.Message}`);
+  if (loss !== undefined)
+    throw refused(
+      `service ${name}: ${loss.Message}. To discard it, update the service with ${scratchMountOption('PATH')}`,
+    );
   const present = view.services.byName(name)?.spec;
   const isNamed = derivedPathsOf(spec).some((path) => !derivedPathsOf(present).includes(path));
   // Unlike a plan, a reply has no place for notes about what stays as it is.

@@ -41,9 +41,9 @@ export function prepareStarts(
   const services = specs.map((requested) => {
     const service = view.services.byName(requested.name);
     const running = service?.spec;
-    const wanted = withRunningOrigins(requested, running);
+    const wanted = request.isLiteral ? requested : withRunningOrigins(requested, running);
     const paths = lastingPathsOf(request, wanted, running);
-    const kept = service && asRunning(request, withoutNewOrigins(wanted, service.spec), service, paths);
+    const kept = service && asRunning(request, wanted, service, paths);
     const outcome = { request, running, paths, spec: kept ?? withLastingVolumes(request, wanted, paths) };
     const tell = (level: NoticeLevel, key: string, messages: readonly string[]): void => {
       for (const text of messages) findings.warn({ service: wanted.name, key }, text, level);
@@ -71,7 +71,7 @@ function asRunning(
     wanted,
     paths.filter((path) => derived.includes(path)),
   );
-  const kept = withRestartOfStep(spec, service);
+  const kept = request.isLiteral ? spec : withRestartOfStep(withoutNewOrigins(spec, service.spec), service);
   return changesTasks(service, kept) ? undefined : kept;
 }
 
@@ -157,7 +157,10 @@ function losses({ request, spec, running, paths }: Outcome): string[] {
   if (running === undefined || isJob(spec.mode)) return [];
   const declared =
     request.imageVolumes?.get(imageOf(running))?.paths ?? request.imageVolumes?.get(imageOf(spec))?.paths;
-  const lost = unnamedPathsOf(running, declared ?? []);
+  const scratch = spec.task.container.mounts
+    ?.filter(({ source, volume }) => !source && !volumeSettingsOf(volume).follows)
+    .map(pathOf);
+  const lost = unnamedPathsOf(running, declared ?? []).filter((path) => !scratch?.includes(path));
   if (lost.length === 0) return [];
   const later = lost.every((path) => paths.includes(path)) ? '; later changes keep the data' : '';
   return [
