@@ -190,7 +190,7 @@ function placeNotes(
   const linesOf = (each: ServiceSpec | undefined): string[] => {
     const mayShare =
       each?.mode.kind === 'replicated' && commonMountsOf(each).some((mount) => isFollowable(view, mount));
-    return each && (mayShare || tiedNodeOf(each)) ? placeLines(view, stack, [each], [each]) : [];
+    return each && (mayShare || tiedNodeOf(each)) ? placeLines(view, stack, [each], [{ spec: each }]) : [];
   };
   const known = linesOf(before);
   return linesOf(spec).filter((line) => !known.includes(line));

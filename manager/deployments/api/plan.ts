@@ -74,13 +74,7 @@ export async function planStack(
       : [];
   const Routes = routePlans(before, prepared);
   const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
-  const Stopped = stoppedNamesOf(before, outline.deployment);
-  const Places = placeLines(
-    before,
-    prepared.stack,
-    prepared.spec.services,
-    outline.writes.map(({ spec }) => spec),
-  );
+  const Places = placeLines(before, stack, prepared.spec.services, writes);
   return {
     Stack: stack,
     ...effects,
@@ -106,7 +100,7 @@ export async function planStack(
       ...[
         ...repeatNotes(copy.view(), outline),
         ...unwritten,
-        ...Stopped.map(
+        ...stoppedNamesOf(before, outline.deployment).map(
           (name) => `service ${name} stays stopped until "shoal start ${shortName(stack, name)}"`,
         ),
         ...waitsOf(before, outline),

@@ -26,13 +26,14 @@ interface Context {
   readonly stack: string;
 }
 
-/** Returns a line for each volume and host folder of the `written` ones among `specs`, if its place matters. */
+/** Returns a line for each volume and host folder of the written ones among `specs`, if its place matters. */
 export function placeLines(
   view: StoreView,
   stack: string,
   specs: readonly ServiceSpec[],
-  written: readonly ServiceSpec[],
+  writes: readonly { readonly spec: ServiceSpec }[],
 ): string[] {
+  const written = writes.map(({ spec }) => spec);
   const names = new Set(written.flatMap(commonMountsOf).map(({ source }) => source));
   const paths = new Set(written.flatMap(hostFoldersOf).map(({ path }) => path));
   const all = specs.flatMap(hostFoldersOf).flatMap(({ path, writes }) => (writes ? path : []));

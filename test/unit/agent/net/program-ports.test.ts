@@ -33,7 +33,7 @@ test("program ports: a lasting conflict is a condition, unless the listener is S
 
 test('program ports: a UDP server is a conflict, and the socket of a client is none', (t) => {
   const conditions = new Conditions({ log: { info: () => undefined, warn: () => undefined } });
-  const socket = { address: '0.0.0.0', remoteAddress: '', unreadBytes: 0 };
+  const socket = { address: '0.0.0.0', inode: 0, remoteAddress: '', unreadBytes: 0 };
   const sockets = [
     { ...socket, port: 53, state: 7 },
     { ...socket, port: 40000, state: 1 },
