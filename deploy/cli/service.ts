@@ -154,7 +154,7 @@ async function scale(
 ): Promise<void> {
   const client = clientFor(command);
   const wanted = new Map(items.map(scaleOf));
-  const accepting = new Set<string>();
+  const accepting = new Map<string, ServiceJson>();
   const scaled = new Map<ServiceJson, number>();
   for (const [name, replicas] of wanted) {
     const service = await callApi(client, 'GET /services/{id}', { id: name });
@@ -162,15 +162,17 @@ async function scale(
     scaled.set(service, replicas);
     if (!Spec.Mode.Replicated) throw invalid(`${name}: scale can only be used with replicated mode`);
     const after = { ...Spec, Mode: { Replicated: { Replicas: replicas } } };
-    if (await acceptsSecondWriter(client, service, after, opts)) accepting.add(name);
+    if (await acceptsSecondWriter(client, service, after, opts)) accepting.set(name, service);
   }
   for (const [name, Replicas] of wanted) {
+    const asked = accepting.get(name);
     const scaledSpec = (spec: ServiceSpecJson): object => ({
       ...spec,
-      ...(accepting.has(name) && { Labels: withSecondWriterAccepted(spec.Labels) }),
+      ...(asked && { Labels: withSecondWriterAccepted(spec.Labels) }),
       Mode: { Replicated: { Replicas } },
     });
-    await change(client, name, scaledSpec, opts.detach);
+    // A danger was accepted for the version that the question was about.
+    await change(client, name, scaledSpec, opts.detach, asked && { version: asked.Version.Index });
   }
   if (!opts.detach)
     for (const [service, replicas] of scaled) await maybeAwaitCopies(client, service, replicas);
@@ -188,7 +190,7 @@ async function change(
   name: string,
   build: (spec: ServiceSpecJson) => object,
   detach: boolean,
-  extra: { readonly rollback?: 'previous' } = {},
+  extra: { readonly rollback?: 'previous'; readonly version?: number } = {},
 ): Promise<void> {
   const service = await callApi(client, 'GET /services/{id}', { id: name });
   const query = { version: service.Version.Index, registryAuthFrom: 'spec', ...extra };

@@ -17,17 +17,18 @@ import { matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import { parseAcceptances } from '#proto/types/acceptance.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { PinRequest } from '../control/image-pin.ts';
 import { findService } from '../control/lookup.ts';
+import type { OneOffRequest } from '../control/one-offs.ts';
 import type { AuthSource } from '../control/registry-auth.ts';
 import type { ServiceRequestOpts } from '../control/services.ts';
 import { idlenessOf } from '../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../orchestrator/explain/task-counts.ts';
-import type { OneOffCommand } from '../orchestrator/one-offs/spec.ts';
 import type { StoreView } from '../store/view.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { withDroppedSettings } from './convert/own-settings.ts';
@@ -72,8 +73,10 @@ async function update(modules: Modules, request: ApiRequest): Promise<Reply> {
   const id = request.ref;
   const version = versionQuery(request, 'service');
   const authFrom = authFromQuery(request.query.get('registryAuthFrom') ?? '');
-  if (isRollback(request.query.get('rollback') ?? ''))
-    return json({ Warnings: shownWarnings(await control.rollouts.rollBack(id, version)) });
+  if (isRollback(request.query.get('rollback') ?? '')) {
+    await control.rollouts.rollBack(id, version);
+    return json({ Warnings: shownWarnings([]) });
+  }
   const by = { ...askedBy(modules, request), authFrom, isAlone: isServiceUpdate(request) };
   const given = await specOf(request);
   const stored = findService(store.view(), id).spec;
@@ -102,7 +105,7 @@ async function rebalance(
 }
 
 const oneOffCommand = objectField<
-  Omit<OneOffCommand, 'openStdin'> & { readonly input?: 'required' | 'optional' },
+  Omit<OneOffRequest, 'openStdin'> & { readonly input?: 'required' | 'optional' },
   BodyOf<'POST /shoal/services/{id}/run'>
 >({
   entrypoint: ['Entrypoint', textListField],
@@ -112,6 +115,7 @@ const oneOffCommand = objectField<
   dir: ['Dir', textField],
   input: ['Input', oneOf('input', ['required', 'optional'])],
   tty: ['Tty', booleanField],
+  accepted: ['Accept', textListField],
 });
 
 async function run(
@@ -122,7 +126,11 @@ async function run(
   const refusal = input && whyNoInput(store.view(), request);
   if (refusal && input === 'required') throw refusal;
   const streams = input && !refusal && { openStdin: true, tty };
-  const { id, warnings } = await control.services.createOneOff(request.ref, { ...command, ...streams });
+  const { id, warnings } = await control.services.createOneOff(request.ref, {
+    ...command,
+    ...streams,
+    accepted: parseAcceptances(command.accepted ?? []),
+  });
   return json({ ID: id, Warnings: shownWarnings(warnings), ...(streams && { AwaitsAttach: true }) }, 201);
 }
 

@@ -6,6 +6,7 @@ import { type ImageName, parseImageName, pinnedName } from '#proto/types/image-n
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { PinnedImage, Platform, RegistryAuth, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
+import type { DeclaredImage } from '../orchestrator/one-offs/data-access.ts';
 import { withAuth } from './registry-auth.ts';
 
 /** The digest and platforms that an image name currently refers to. */
@@ -28,6 +29,7 @@ export interface ImageResolver {
   resolveInCluster?(reference: string, signal: AbortSignal, via?: string): Promise<ResolvedImage | undefined>;
   /** Returns the paths of `VOLUME` in an image (`name@digest`). */
   volumesOf?(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<readonly string[]>;
+  declaredBy?(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<DeclaredImage>;
   /** Returns the warning that `resolve` gives if only a worker's local tag maps `reference` to this digest. */
   workerWarning?(
     reference: string,

@@ -17,33 +17,17 @@ export function pendingSpecsOf({ spec, status }: Deployment): ServiceSpec[] {
   return spec.services.filter(({ name }) => !written.has(name));
 }
 
-/** Throws FAILED_PRECONDITION if an unfinished deployment would undo this change of a service's tasks. */
-export function refuseOverwrittenChange(
-  view: StoreView,
-  service: Service,
-  { name, task }: ServiceSpec,
-): void {
-  const differs = (other: ServiceSpec): boolean =>
-    other.name === name && !sameValue(normalTaskOf(other.task), normalTaskOf(task));
-  const pending = view.deployments
-    .unfinishedOf(stackOf(service) ?? '')
-    .find((each) => pendingSpecsOf(each).some(differs));
-  if (pending === undefined || !differs(service.spec)) return;
-  const { stack, number } = pending;
-  throw refused(
-    `cannot change service ${name} during deployment ${number}, which would undo the change: run "shoal stack wait ${stack}" or "shoal stack abort ${stack} ${number}" first`,
-  );
-}
-
-/** Warns of other changes that a deployment will overwrite. They are not refused, because scaling may be urgent. */
-export function overwriteWarnings(view: StoreView, service: Service, spec: ServiceSpec): string[] {
-  return view.deployments.unfinishedOf(stackOf(service) ?? '').flatMap((deployment) => {
+/** Throws FAILED_PRECONDITION if an unfinished deployment would undo a part of this change of a service. */
+export function refuseOverwrittenChange(view: StoreView, service: Service, spec: ServiceSpec): void {
+  for (const deployment of view.deployments.unfinishedOf(stackOf(service) ?? '')) {
     const pending = pendingSpecsOf(deployment).find(({ name }) => name === spec.name);
     const lost = pending ? overwrittenSettings(service.spec, spec, withAllowedScale(pending, spec).spec) : [];
-    if (lost.length === 0) return [];
+    if (lost.length === 0) continue;
     const { stack, number } = deployment;
-    return `deployment ${number} is about to overwrite this change of service ${spec.name} (${lost.join(', ')}): run "shoal stack wait ${stack}", and then repeat the change`;
-  });
+    throw refused(
+      `cannot change service ${spec.name} during deployment ${number}, which would undo the change (${lost.join(', ')}): run "shoal stack wait ${stack}" or "shoal stack abort ${stack} ${number}" first`,
+    );
+  }
 }
 
 function overwrittenSettings(before: ServiceSpec, changed: ServiceSpec, pending: ServiceSpec): string[] {
@@ -56,6 +40,7 @@ function overwrittenSettings(before: ServiceSpec, changed: ServiceSpec, pending:
 function namedSettingsOf(spec: ServiceSpec): Record<string, unknown> {
   const { mode, endpoint, update, rollback, labels = {} } = normalSpecOf(spec);
   return {
+    tasks: normalTaskOf(spec.task),
     replicas: mode,
     ports: endpoint?.ports,
     endpoint_mode: endpoint?.mode,

@@ -12,7 +12,7 @@ import type { Change, Expectation } from '../store/changes.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { StoreView } from '../store/view.ts';
 import { findService } from './lookup.ts';
-import { overwriteWarnings, refuseOverwrittenChange } from './pending-deployments.ts';
+import { refuseOverwrittenChange } from './pending-deployments.ts';
 import { revisionsOf } from './revisions.ts';
 import { checkRoutes } from './routes/checks.ts';
 import { checkReplicas } from './service-checks.ts';
@@ -29,10 +29,10 @@ export class Rollouts {
   }
 
   /**
-   * Restores the previous spec, and returns warnings. Throws FAILED_PRECONDITION if there is none or it was rolled back
+   * Restores the previous spec. Throws FAILED_PRECONDITION if there is none or it was rolled back
    * itself, OUT_OF_SEQUENCE as in Services.update.
    */
-  rollBack(ref: string, version: number): Promise<string[]> {
+  rollBack(ref: string, version: number): Promise<void> {
     const { store, mutex, numbering, clock } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
@@ -55,7 +55,6 @@ export class Rollouts {
           changes: [{ kind: 'rollBackService', serviceId: id, ...rollback }],
         },
       );
-      return overwriteWarnings(store.view(), service, previousSpec);
     });
   }
 
@@ -85,9 +84,9 @@ export class Rollouts {
 
   /**
    * Restores an earlier spec of a service, which then rolls out as a normal update, or as a rollback if an update would wait
-   * for dependencies. Returns warnings. Throws the errors of Services.update; on an error nothing is changed.
+   * for dependencies. Throws the errors of Services.update; on an error nothing is changed.
    */
-  async restore(service: Service, spec: ServiceSpec): Promise<string[]> {
+  async restore(service: Service, spec: ServiceSpec): Promise<void> {
     const { store, mutex, numbering, clock } = this.#modules;
     const { id, version } = service;
     const scaled = withAllowedScale(spec, service.spec).spec;
@@ -109,7 +108,6 @@ export class Rollouts {
       return numbering.write({ id, spec, isAlone: true }, { expects, changes });
     };
     await mutex.run(() => retryOutOfSequence(attempt));
-    return overwriteWarnings(store.view(), service, scaled);
   }
 
   /** Returns the change that makes the update to a restored spec a rollback, which does not wait for dependencies. */

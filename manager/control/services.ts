@@ -21,7 +21,6 @@ import { checkPublishedPorts } from '../allocator/ports.ts';
 import { addressShortages } from '../allocator/shortages.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
-import { type OneOffCommand, oneOffOf } from '../orchestrator/one-offs/spec.ts';
 import { admissionWarnings } from '../orchestrator/policy/admission.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
@@ -37,7 +36,8 @@ import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinIm
 import { withCheckedContent } from './images/content.ts';
 import { checkImages } from './images/use.ts';
 import { findService } from './lookup.ts';
-import { overwriteWarnings, refuseOverwrittenChange } from './pending-deployments.ts';
+import { checkedOneOff, type OneOffRequest } from './one-offs.ts';
+import { refuseOverwrittenChange } from './pending-deployments.ts';
 import { type PreparedService, prepareService, type Surveyor } from './preparation/service.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import { checkRoutes, routeProblems } from './routes/checks.ts';
@@ -119,14 +119,18 @@ export class Services {
   }
 
   /** Creates the job of a one-off task, with the image that the service's tasks have. Throws as create() does. */
-  async createOneOff(ref: string, command: OneOffCommand): ReturnType<Services['create']> {
+  async createOneOff(ref: string, request: OneOffRequest): ReturnType<Services['create']> {
     const { store, random } = this.#modules;
-    const view = store.view();
     const id = newId<'service'>(random);
-    const service = findService(view, ref);
-    const { spec, warnings } = oneOffOf(view, service, command, id.slice(0, SUFFIX_CHARS));
+    const service = findService(store.view(), ref);
+    const { spec, warnings } = await checkedOneOff(
+      this.#modules,
+      service,
+      request,
+      id.slice(0, SUFFIX_CHARS),
+    );
     checkServiceSpec(spec);
-    checkClusterState(view, spec);
+    checkClusterState(store.view(), spec);
     // A member's image stays off managers, also if an administrator runs it.
     await this.#insert({ id, spec, ...(service.isConfined && { isConfined: true }) });
     return { id, warnings };
@@ -173,7 +177,7 @@ export class Services {
       expectVersion(present, version);
       const allowed = withAllowedScale(spec, present.spec);
       refuseOverwrittenChange(store.view(), present, allowed.spec);
-      ofWrite = [...allowed.warnings, ...overwriteWarnings(store.view(), present, allowed.spec)];
+      ofWrite = allowed.warnings;
       const own: Expectation = { table: 'service', id: service.id, version };
       const changes = specUpdateChanges(store.view(), present, allowed.spec);
       const how = { isAlone: by.isAlone ?? false, isScaling: isScaledOnly(present.spec, allowed.spec) };

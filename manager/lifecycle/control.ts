@@ -4,6 +4,7 @@ import type { Service } from '#proto/types/objects.ts';
 import { followsCompose } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { findService } from '../control/lookup.ts';
+import { refuseStaleService, serviceVersionOf } from '../control/planned-on.ts';
 import { imageVolumesOf } from '../control/preparation/image-volumes.ts';
 import { unnamedPathsOf } from '../control/preparation/lasting-volumes.ts';
 import type { ServicesModules } from '../control/services.ts';
@@ -19,6 +20,7 @@ type LifecycleModules = Pick<ServicesModules, 'store' | 'clock' | 'images' | 'lo
 interface LifecycleRequest {
   readonly isForced?: boolean;
   readonly isDryRun?: boolean;
+  readonly plannedOn?: string | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -47,6 +49,8 @@ export class Lifecycle {
       risks,
     } = planLifecycle(verb, new ServiceState(view, service), atMs);
     refuseUnreadable({ changes, atMs }, view);
+    // A repeated restart changes nothing, and finds the version that its first attempt has written.
+    if (changes.length > 0) refuseStaleService(view, service, request.plannedOn);
     const costs = risks ? [...risks, ...(await this.#allLostVolumes(view, service, request.signal))] : [];
     if (costs.length > 0 && !request.isForced)
       throw refused(
@@ -54,7 +58,11 @@ export class Lifecycle {
       );
     if (changes.length > 0 && !request.isDryRun)
       await store.update({ expects: [{ table: 'service', id, version }], changes });
-    return { Action: action, Notes: [...costs, ...notes] };
+    return {
+      Action: action,
+      Notes: [...costs, ...notes],
+      ...(request.isDryRun && { PlannedOn: serviceVersionOf(view, service) }),
+    };
   }
 
   async #allLostVolumes(view: StoreView, service: Service, signal: AbortSignal): Promise<string[]> {

@@ -15,6 +15,7 @@ export function lifecycleRoutes({ writes }: Handlers<LifecycleManager>): Route[]
         const request = {
           isForced: boolQuery(query, 'force'),
           isDryRun: boolQuery(query, 'dry-run'),
+          plannedOn: query.get('planned-on') ?? undefined,
           signal,
         };
         return json(await control.lifecycle.change(verb, ref, request));

@@ -164,8 +164,6 @@ export interface RevisionView extends Partial<VerdictView> {
 /** The reply to a rollback: the ids of the services that changed. */
 export interface RestoredView {
   readonly Services: readonly string[];
-  /** Present if an unfinished deployment will overwrite restored settings. */
-  readonly Warnings?: readonly string[];
 }
 
 export interface VerdictView {
@@ -214,6 +212,8 @@ export interface RunJson {
   readonly Input?: 'required' | 'optional';
   /** With `Input`. */
   readonly Tty?: boolean;
+  /** Without `second-writer:NAME`, a server's own command on its data is refused with 409. */
+  readonly Accept?: readonly string[];
 }
 
 interface RolloutQuery {
@@ -237,6 +237,8 @@ export interface LifecycleView {
   readonly Action: LifecycleVerb | 'none';
   /** Why the action is `none`, or what it costs. */
   readonly Notes: readonly string[];
+  /** The version of the service, for the request that follows a dry run. */
+  readonly PlannedOn?: string;
 }
 
 interface LifecycleOperation {
@@ -245,6 +247,8 @@ interface LifecycleOperation {
     'dry-run'?: boolean;
     /** Accepts a risk to data, such as the end of a database's first start. */
     force?: boolean;
+    /** `PlannedOn` of the dry run. The request is refused with 409 if the service has changed since. */
+    'planned-on'?: string;
   };
   reply: LifecycleView;
 }

@@ -97,6 +97,8 @@ export interface DeploymentRequest extends StackJson {
   readonly Preview?: PreviewJson;
   /** The deployment is refused if it would undo a removal or a deployment that started later. */
   readonly Baseline?: StackBaseline;
+  /** That of the plan. The request is refused with 409 if the stack has changed since. */
+  readonly PlannedOn?: string;
 }
 
 /** The state of a stack when a command started. */
@@ -106,8 +108,6 @@ export interface StackBaseline {
   /** Milliseconds since 1970, by the leader's clock. */
   readonly StartedAt: number;
   readonly Exists: boolean;
-  /** The names of the services that were not stopped. */
-  readonly Started?: readonly string[];
 }
 
 export interface PreviewJson {
@@ -143,6 +143,10 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly FoundByPolicy?: readonly string[];
   /** Those of `Warnings` that have another level than `warning`. Absent if there is none. */
   readonly Notices?: readonly Notice[];
+  /** The full names of the services that stay stopped. Absent if there is none. */
+  readonly Stopped?: readonly string[];
+  /** The version of the stack, for the request that carries the plan out. */
+  readonly PlannedOn?: string;
   /** Whether the stack already runs as requested. */
   readonly Unchanged: boolean;
   /** The nanoseconds until the stack expires, also if it is unchanged; 0 if it no longer does. Absent if it has no expiry. */
@@ -209,6 +213,8 @@ export interface DeploymentStatusView {
   readonly RemovedAgain?: readonly string[];
   /** After a failure: the services that keep their new version for the sake of data, if there are any. */
   readonly Kept?: readonly string[];
+  /** The full names of the services that are stopped, if there are any. */
+  readonly Stopped?: readonly string[];
   /** Why the result is `failed` instead of `rolled-back`. */
   readonly RollbackError?: string;
   /** After the end: data that may be incomplete, and what the nodes have remarked on the tasks of a success. */
@@ -269,6 +275,8 @@ export interface StackRemovalView {
   readonly Pending: readonly RemovedObjectView[];
   /** Absent if there is none. */
   readonly Dangers?: readonly StackDanger[];
+  /** The version of the stack, for the request that removes it. */
+  readonly PlannedOn?: string;
   /** The leader has not ended an earlier removal. */
   readonly Removing?: boolean;
   readonly Preview?: PreviewJson;
@@ -379,6 +387,8 @@ export interface StackRollbackQuery {
   readonly 'dry-run'?: boolean;
   /** The dangers that do not stop the rollback, separated by commas. */
   readonly accept?: string;
+  /** `PlannedOn` of the plan. The rollback is refused with 409 if the stack has changed since. */
+  readonly 'planned-on'?: string;
   /** The request has a body. */
   readonly logins?: boolean;
   /** A repeated request with this id starts no second rollback. */
@@ -421,7 +431,7 @@ export const STACK_ROUTES = {
   ),
   /** Removes a stack with its history. With `volumes`, the leader then deletes the volumes that it has created. */
   'DELETE /shoal/stacks/{name}': operation<{
-    query: { volumes?: boolean; accept?: string };
+    query: { volumes?: boolean; accept?: string; 'planned-on'?: string };
     reply: StackRemovalView;
   }>('deploy'),
   /** Rolls back the unfinished deployments of a stack, or only one. */

@@ -42,7 +42,7 @@ import { type Descriptor, MEDIA_TYPES } from './oci.ts';
 import type { PortableStep } from './portable-step.ts';
 import { noProgress, type ProgressSink, WARNING } from './progress.ts';
 import { type LookupOpts, Resolver } from './resolver.ts';
-import { DeclaredVolumes, volumePathsOf } from './transfer/declared-volumes.ts';
+import { type Declared, DeclaredVolumes, declaredIn } from './transfer/declared-volumes.ts';
 import { DOWNLOADS_MAX, Fetcher, type FetchOpts } from './transfer/fetcher.ts';
 import { once, SingleFlight } from './transfer/single-flight.ts';
 import { type ContentSource, clusterFirstSource, firstAvailable, sourceOfBlobs } from './transfer/source.ts';
@@ -147,12 +147,16 @@ export class Images implements ImagesOfEngine {
     return this.#resolver.resolve(reference, { purpose: 'inspect', auth, signal });
   }
 
-  /** Returns the paths of `VOLUME` in an image (`name@digest`), from this node, other nodes or its registry. */
   async volumesOf(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<readonly string[]> {
+    return (await this.declaredBy(reference, auth, signal)).paths;
+  }
+
+  /** Returns `VOLUME` and `CMD` of an image (`name@digest`), from this node, other nodes or its registry. */
+  async declaredBy(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<Declared> {
     const wanted = parseReference(reference);
     if (wanted.digest === undefined) throw invalid(`cannot read image ${reference}: expected NAME@DIGEST`);
     const own = maybeFindImage(this.store.table, reference);
-    if (own !== undefined) return volumePathsOf(own.config);
+    if (own !== undefined) return declaredIn(own.config);
     // Nothing is stored, so no fetch lease may send other nodes here.
     const registry = this.#lazyRegistry(wanted, { auth, signal, progress: noProgress });
     const sources = [sourceOfBlobs(this.store.blobs), this.#peersThen(NO_REGISTRY), registry];

@@ -23,6 +23,8 @@ type Step = LifecycleView & { readonly service: ServiceJson };
 interface Run extends LifecycleOpts {
   readonly client: Transport;
   readonly verb: LifecycleVerb;
+  /** What the user has confirmed. */
+  readonly plan?: readonly Step[];
 }
 
 /** Longer than an election takes. */
@@ -51,7 +53,7 @@ export async function changeServices(
   if (opts.dryRun) return;
   if (!(await confirm(client, 'reversible', `${QUESTIONS[verb]} ${subject}?`, opts)))
     throw refused('nothing was changed');
-  await (verb === 'stop' ? stop : start)(run, stages);
+  await (verb === 'stop' ? stop : start)({ ...run, plan }, stages);
 }
 
 async function servicesOf(
@@ -89,12 +91,13 @@ function warnOfDependents(plan: readonly Step[], all: readonly ServiceJson[]): v
 }
 
 async function send(
-  { client, verb, dryRun = false, force = false }: Run,
+  { client, verb, dryRun = false, force = false, plan }: Run,
   services: readonly ServiceJson[],
 ): Promise<Step[]> {
   const steps: Step[] = [];
   for (const service of services) {
-    const args = { id: service.ID, query: { 'dry-run': dryRun, force } };
+    const { PlannedOn } = plan?.find((step) => step.service === service) ?? {};
+    const args = { id: service.ID, query: { 'dry-run': dryRun, force, 'planned-on': PlannedOn } };
     const request = (): Promise<LifecycleView> => callApi(client, `POST /shoal/services/{id}/${verb}`, args);
     const view = await withRetries(request, { patienceMs: OUTAGE_MS_MAX });
     steps.push({ ...view, service });

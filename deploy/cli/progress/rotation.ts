@@ -5,7 +5,7 @@ import { followProgress } from './service.ts';
 interface Rotation {
   readonly kind: 'secret' | 'config';
   readonly name: string;
-  /** Of the new version. */
+  /** The id of the new version. */
   readonly id: string;
   readonly services: readonly string[];
 }

@@ -93,11 +93,10 @@ export async function rollBack(
   revision: string,
   detach: boolean,
 ): Promise<void> {
-  const { Services, Warnings = [] } = await callApi(client, 'POST /shoal/services/{id}/rollback', {
+  const { Services } = await callApi(client, 'POST /shoal/services/{id}/rollback', {
     id: name,
     query: { revision },
   });
-  for (const warning of Warnings) console.error(warning);
   if (!detach) for (const id of Services) await followProgress(client, id);
 }
 

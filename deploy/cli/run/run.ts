@@ -2,9 +2,12 @@ import { once } from 'node:events';
 import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
 import { Command, type CommanderError } from 'commander';
-import { callApi, type Loose } from '#proto/api/client.ts';
+import { ApiError, callApi, type Loose, type ReplyOf } from '#proto/api/client.ts';
 import type { RunJson } from '#proto/api/services.ts';
 import { invalid, refused } from '#proto/base/errors.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
+import { shortName, stackOf } from '#proto/types/stacks.ts';
+import { acceptOption, askAboutDangers, mayAsk } from '../confirm.ts';
 import { clientFor, collectValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
@@ -19,8 +22,10 @@ interface RunOpts {
   readonly entrypoint?: string;
   readonly interactive?: boolean;
   readonly tty?: boolean;
+  readonly accept?: readonly string[];
 }
 
+const RUN = 'POST /shoal/services/{id}/run';
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** `shoal run`. */
@@ -37,7 +42,8 @@ export function runCommand(): Command {
     .option('--no-interactive', 'give the command no input')
     .option('-t, --tty', 'give the command a terminal (default if input and output are one)')
     .option('-T, --no-tty', 'give the command no terminal')
-    .option('--rm', 'remove the task afterwards (default)');
+    .option('--rm', 'remove the task afterwards (default)')
+    .addOption(acceptOption());
   // In `docker compose run`, -p publishes a port.
   return withProjectOptions(definition, ['-p', '-f'])
     .exitOverride(exitForUsage)
@@ -88,6 +94,7 @@ function bodyOf(args: readonly string[], opts: RunOpts): Loose<RunJson> {
     Env: opts.env?.map(parseVariable),
     User: opts.user,
     Dir: opts.workdir,
+    Accept: opts.accept,
   };
 }
 
@@ -99,10 +106,7 @@ async function run(
   interactive: boolean,
 ): Promise<number> {
   const interrupted = untilInterrupted();
-  const { ID, AwaitsAttach, Warnings } = await callApi(client, 'POST /shoal/services/{id}/run', {
-    id: service,
-    body,
-  });
+  const { ID, AwaitsAttach, Warnings } = await create(client, service, body);
   for (const warning of Warnings ?? []) console.error(`WARNING: ${warning}`);
   const task = new OneOffTask(client, ID);
   try {
@@ -119,6 +123,20 @@ async function run(
     await task.remove().catch((error: unknown) => {
       console.error(`cannot remove the job of the command, which may still run: ${errorText(error)}`);
     });
+  }
+}
+
+/** Creates the job. The managers respond with 409 to the danger of a second writer, about which a terminal asks. */
+async function create(client: EngineClient, id: string, body: Loose<RunJson>): Promise<ReplyOf<typeof RUN>> {
+  try {
+    return await callApi(client, RUN, { id, body });
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 409) || !mayAsk({})) throw error;
+    console.error(errorText(error));
+    const { ID, Spec } = await callApi(client, 'GET /services/{id}', { id });
+    const Accept = [acceptanceOf('second-writer', shortName(stackOf(Spec.Labels) ?? '', Spec.Name))];
+    if (!(await askAboutDangers(client, Accept, {}))) throw refused('Nothing was run');
+    return await callApi(client, RUN, { id: ID, body: { ...body, Accept } });
   }
 }
 

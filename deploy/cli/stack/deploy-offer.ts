@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { ApiError } from '#proto/api/client.ts';
 import type { DeploymentRequest, StackPlanView } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { unacceptedText } from '#proto/text/plans/dangers.ts';
@@ -7,25 +8,50 @@ import { clusterName, planHeading } from '../cluster-name.ts';
 import { mayAsk } from '../confirm.ts';
 import { openBoard } from './board.ts';
 import { withPlannedPulls } from './build/pulls.ts';
+import { planOf } from './deploy-request.ts';
 import { type Run, type RunOutcome, refuse } from './deploy-run.ts';
 import { withFolderImages } from './folders/folder-images.ts';
 import { sendFolders } from './folders/send-folders.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { confirmPlan } from './other-deployments.ts';
 import { printStackPlan } from './plan-text.ts';
+import { stoppedText } from './status-text.ts';
 import { EXIT, followDeployment, submitChange } from './watch.ts';
 
-/** Shows the plan, and submits the request if the user agrees. */
+const PLANS_MAX = 5;
+
+/** Shows the plan, and submits the request if the user agrees. A script has confirmed no plan, so a stale one is made again. */
 export async function offer(
   run: Run,
   request: DeploymentRequest,
-  plan: StackPlanView,
+  first: StackPlanView,
   unbuilt: readonly string[] = [],
+): Promise<RunOutcome> {
+  for (let [plan, count] = [first, 1]; ; count++) {
+    try {
+      return await offerOnce(run, request, plan, unbuilt);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.status === 409) || mayAsk(run.opts) || count === PLANS_MAX)
+        throw error;
+      const next = await planOf(run, request);
+      if (next.PlannedOn === plan.PlannedOn) throw error;
+      run.errors.print([`${run.stack.name} has changed since this plan was made. Planning again.`]);
+      plan = next;
+    }
+  }
+}
+
+async function offerOnce(
+  run: Run,
+  request: DeploymentRequest,
+  plan: StackPlanView,
+  unbuilt: readonly string[],
 ): Promise<RunOutcome> {
   const { opts, stack, out, errors, notices, client } = run;
   const accept = async (more: readonly string[] = []): Promise<RunOutcome> => ({
     ...(await submit(run, {
       ...withPlannedPulls(request, plan),
+      ...(plan.PlannedOn && { PlannedOn: plan.PlannedOn }),
       Accept: [...(request.Accept ?? []), ...more],
     })),
     plan,
@@ -34,7 +60,7 @@ export async function offer(
   if (plan.Problems.length > 0) return refuse(run, plan.Problems);
   if (opts.dryRun) await showDryRun(run, plan, unbuilt);
   else if (plan.Unchanged && plan.Expires !== undefined) return await accept();
-  else if (plan.Unchanged) out.print([await upToDateLine(run)]);
+  else if (plan.Unchanged) out.print([`${await upToDateLine(run)}${stoppedText(plan)}`]);
   if (opts.dryRun || plan.Unchanged) {
     notices.printNotes();
     return { exitCode: EXIT.deployed, plan, unbuilt };
@@ -42,12 +68,7 @@ export async function offer(
   printStackPlan(out, await planHeading(client, stack.name), plan, notices);
   notices.printBroken();
   const subject = opts.only ? `only ${opts.only.join(', ')} of ${stack.name}` : stack.name;
-  const accepted = await confirmPlan(
-    client,
-    stack,
-    { question: `Deploy ${subject}?`, dangers: plan.Dangers },
-    opts,
-  );
+  const accepted = await confirmPlan(client, { question: `Deploy ${subject}?`, dangers: plan.Dangers }, opts);
   if (accepted) return await accept(accepted);
   const Message = mayAsk(opts) ? 'Nothing was deployed.' : unacceptedText(stack.name, plan.Dangers);
   errors.print([Message]);

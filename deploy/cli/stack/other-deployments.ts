@@ -1,5 +1,4 @@
 import type { DeploymentView, StackBaseline, StackDanger } from '#proto/api/stacks.ts';
-import { refused } from '#proto/base/errors.ts';
 import { unacceptedOf } from '#proto/text/plans/dangers.ts';
 import { askAboutDangers, confirm, mayAsk, type Target } from '../confirm.ts';
 import { unlessNotFound } from '../progress/retry.ts';
@@ -28,26 +27,14 @@ export async function trackDeployments(stack: StackClient): Promise<() => Promis
  */
 export async function confirmPlan(
   target: Target,
-  stack: StackClient,
   { question, dangers }: { readonly question: string; readonly dangers: readonly StackDanger[] },
   opts: { readonly yes?: boolean },
 ): Promise<string[] | undefined> {
   const open = unacceptedOf(dangers);
   if (!mayAsk(opts)) return open.length === 0 ? [] : undefined;
-  const ask = (): Promise<boolean> =>
+  const agrees =
     open.length > 0 ? askAboutDangers(target, open, opts) : confirm(target, 'reversible', question, opts);
-  return (await askAboutPlan(stack, ask)) ? open : undefined;
-}
-
-/** Returns the user's answer. Throws if the user agrees to a plan that another deployment has outdated meanwhile. */
-export async function askAboutPlan(stack: StackClient, ask: () => Promise<boolean>): Promise<boolean> {
-  const since = await trackDeployments(stack);
-  if (!(await ask())) return false;
-  const others = await since();
-  if (others.length === 0) return true;
-  throw refused(
-    `${stack.name} has changed since this plan was shown (${others.join('; ')}), so the plan was not applied: run the command again for a new plan`,
-  );
+  return (await agrees) ? open : undefined;
 }
 
 /** Returns the services that running or queued deployments have yet to finish. */

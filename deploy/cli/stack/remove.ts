@@ -67,7 +67,9 @@ export async function removeStack(
     throw refused('Nothing was removed');
   // A repeated request finds nothing if the first has been carried out.
   const accept = unacceptedOf(plan.Dangers ?? []).join() || undefined;
-  await unlessNotFound(stack.ask('DELETE /shoal/stacks/{name}', { query: { ...query, accept } }));
+  await unlessNotFound(
+    stack.ask('DELETE /shoal/stacks/{name}', { query: { ...query, accept, 'planned-on': plan.PlannedOn } }),
+  );
   await awaitEnd(client, name);
   out.print([`${name} is removed.`]);
 }

@@ -15,6 +15,7 @@ import { confirmPlan } from './other-deployments.ts';
 import { printStackPlan } from './plan-text.ts';
 import { credentialsFor } from './registry-credentials.ts';
 import { StackClient } from './stack-client.ts';
+import { stoppedText } from './status-text.ts';
 import {
   EXIT,
   exitWith,
@@ -51,12 +52,7 @@ export function rollBackStack(
     );
     if (opts.dryRun || plan.Unchanged) return EXIT.deployed;
     const { Dangers: dangers } = plan;
-    const accepted = await confirmPlan(
-      client,
-      modules.stack,
-      { question: `Roll back ${name}?`, dangers },
-      opts,
-    );
+    const accepted = await confirmPlan(client, { question: `Roll back ${name}?`, dangers }, opts);
     if (!accepted) throw refused(mayAsk(opts) ? 'Nothing was rolled back' : unacceptedText(name, dangers));
     return (await restore(plan, { ...opts, accept: [...(opts.accept ?? []), ...accepted] }, modules))
       .exitCode;
@@ -65,7 +61,7 @@ export function rollBackStack(
 
 /** Returns the outcome of the deployment that carries out the plan. */
 async function restore(
-  { Restores: target, Pulls = {} }: RollbackPlanView,
+  { Restores: target, Pulls = {}, PlannedOn }: RollbackPlanView,
   opts: RollbackOpts,
   modules: WatchModules,
 ): Promise<Outcome> {
@@ -75,6 +71,7 @@ async function restore(
     deployment: target,
     accept: opts.accept?.join() || undefined,
     'request-id': randomUUID(),
+    'planned-on': PlannedOn,
     logins: true,
   };
   const sent = await submitChange(
@@ -125,7 +122,7 @@ async function showPlan(
   notices.add(
     noticesOf(plan).filter(({ Level }) => Level === 'note' || (plan.Unchanged && Level === 'warning')),
   );
-  if (plan.Unchanged) out.print([`${title}: nothing changes.`]);
+  if (plan.Unchanged) out.print([`${title}: nothing changes.${stoppedText(plan)}`]);
   else printStackPlan(out, title, plan, notices);
   return plan;
 }

@@ -38,13 +38,18 @@ export function serviceRow({ Name, Step, Ready, Desired, Detail }: ServiceProgre
   return { ...row, detail: [count, Detail].filter(Boolean).join('  ') };
 }
 
+/** Returns the end of a command's last line; empty if no service is stopped. */
+export function stoppedText({ Stopped }: { readonly Stopped?: readonly string[] }): string {
+  return Stopped ? ` Stopped until "shoal start": ${Stopped.join(', ')}.` : '';
+}
+
 /** Returns how a deployment has ended. After a failure: its cause, the task's last lines, and what went back. */
 export function outcomeLines(status: StatusReport): string[] {
   const { Stack, Deployment, Result, Summary, Failure, CreatedAt, EndedAt } = status;
   const name = `Deployment ${Deployment} of ${Stack}`;
   if (Result === undefined) return [`${name} has not ended: ${Summary}`];
   const tookMs = Math.max(0, Date.parse(EndedAt ?? CreatedAt) - Date.parse(CreatedAt));
-  if (Result === 'succeeded') return [`${name} succeeded in ${elapsed(tookMs)}.`];
+  if (Result === 'succeeded') return [`${name} succeeded in ${elapsed(tookMs)}.${stoppedText(status)}`];
   const hasFailed = Result === 'rolled-back' || Result === 'failed';
   return [
     hasFailed ? `${name} failed: ${Failure?.Message ?? Summary}` : `${name} was ${Result}.`,

@@ -90,8 +90,8 @@ async function rollBackService(
   const number = numberQuery(request, 'revision');
   if (number === undefined) throw invalid('revision is missing: expected its number, such as revision=3');
   const spec = withLoginOf(specOfRevision(view, service, number), [service.spec]);
-  const warnings = await manager.control.rollouts.restore(service, spec);
-  return json({ Services: [service.id], ...(warnings.length > 0 && { Warnings: warnings }) });
+  await manager.control.rollouts.restore(service, spec);
+  return json({ Services: [service.id] });
 }
 
 function verdictView({ result, slots, cause }: Verdict): VerdictView {

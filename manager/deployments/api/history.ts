@@ -8,6 +8,7 @@ import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { type Handlers, numberQuery } from '../../api/handlers.ts';
 import { acceptedBy, refuseDangers } from '../../control/acceptance.ts';
+import { refuseStaleStack } from '../../control/planned-on.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
 import { PLANS_WAITING_MAX } from '../forecast/routes.ts';
 import { type HistoryEntry, historyOf } from '../history/history.ts';
@@ -86,6 +87,7 @@ async function rollBack(
     logins: loginsIn(boolQuery(request.query, 'logins') ? await request.json<unknown>() : undefined),
     check(prepared) {
       control.checkDeployment(prepared);
+      refuseStaleStack(store.view(), request.ref, request.query.get('planned-on'));
       const outline = outlineOf(store.copy(), prepared);
       refuseDangers(request.ref, allDangersOf(store.view(), { ...prepared, accepted }, outline));
     },

@@ -11,6 +11,7 @@ import { shortName } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { withAccepted } from '../../control/acceptance.ts';
 import { certificateWarnings } from '../../control/certificates/status.ts';
+import { stackVersionOf } from '../../control/planned-on.ts';
 import { placeLines } from '../../control/preparation/places/lines.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { volumeWarnings } from '../../control/volume-checks.ts';
@@ -42,7 +43,7 @@ import { forecastStack } from './forecast.ts';
 import { clashWarnings } from './name-clashes.ts';
 import { createdServicesOf, type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
-import { stopProblems, stoppedNamesOf } from './stops.ts';
+import { stopNotes, stopProblems, stoppedFieldOf } from './stops.ts';
 import { roomWarningsOf } from './task-warnings.ts';
 
 type TaskEffects = Pick<
@@ -100,13 +101,13 @@ export async function planStack(
       ...[
         ...repeatNotes(copy.view(), outline),
         ...unwritten,
-        ...stoppedNamesOf(before, outline.deployment).map(
-          (name) => `service ${name} stays stopped until "shoal start ${shortName(stack, name)}"`,
-        ),
+        ...stopNotes(before, outline),
         ...waitsOf(before, outline),
         ...stepNotes(before, outline, nowMs),
       ].map(asNote),
     ]),
+    ...stoppedFieldOf(before, outline.deployment),
+    PlannedOn: stackVersionOf(before, stack),
     Unchanged: isIdle,
     ...expiryOf(prepared),
   };

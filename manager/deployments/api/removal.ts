@@ -8,6 +8,7 @@ import { shortName } from '#proto/types/stacks.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
 import { acceptedBy, refuseDangers, withAccepted } from '../../control/acceptance.ts';
+import { stackVersionOf } from '../../control/planned-on.ts';
 import { versionOf } from '../../orchestrator/secret-versions.ts';
 import { ROW_KINDS } from '../../projects/names.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
@@ -32,7 +33,11 @@ export function removalRoutes(
       writes(async ({ control, store }, request) => {
         const { Dangers = [] } = foundRemoval(store.view(), request, clock.wallMs());
         refuseDangers(request.ref, withAccepted(Dangers, acceptedBy(request.query)));
-        const removal = await control.deployments.remove(request.ref, boolQuery(request.query, 'volumes'));
+        const removal = await control.deployments.remove(
+          request.ref,
+          boolQuery(request.query, 'volumes'),
+          request.query.get('planned-on'),
+        );
         return json(removalView(store.view(), removal, clock.wallMs()));
       }),
     ),
@@ -47,7 +52,8 @@ function foundRemoval(view: StoreView, request: ApiRequest, nowMs: number): Stac
   const shown = { ...removalView(view, removal, nowMs), ...(Dangers.length > 0 && { Dangers }) };
   const { Objects, Kept, Pending } = shown;
   const count = Objects.length + Kept.length + Pending.length + removal.deployments.length;
-  if (count > 0 || view.stacks.get(stack) !== undefined) return shown;
+  if (count > 0 || view.stacks.get(stack) !== undefined)
+    return { ...shown, PlannedOn: stackVersionOf(view, stack) };
   throw new ShoalError('NOT_FOUND', `stack ${stack} not found: see "shoal stack ls"`);
 }
 

@@ -70,7 +70,6 @@ const baseline = objectField<StackBaseline>({
   Version: ['Version', withDefault(givenCountField, 0)],
   StartedAt: ['StartedAt', withDefault(givenCountField, 0)],
   Exists: ['Exists', withDefault(booleanField, false)],
-  Started: ['Started', textListField],
 });
 
 const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
@@ -93,6 +92,7 @@ const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   Unbuilt: ['Unbuilt', textListField],
   RequestID: ['RequestID', textField],
   Baseline: ['Baseline', baseline],
+  PlannedOn: ['PlannedOn', textField],
   Accept: ['Accept', textListField],
   KeepOthers: ['KeepOthers', booleanField],
   Replace: ['Replace', booleanField],
@@ -149,6 +149,7 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
     undecoded: decoder.undecoded,
     ...(requestId !== undefined && { requestId }),
     baseline: body.Baseline,
+    plannedOn: body.PlannedOn,
     lifetimeMs: lifetimeOf(body),
     preview: previewOf(body),
     accepted: parseAcceptances(body.Accept ?? []),

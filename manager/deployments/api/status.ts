@@ -8,6 +8,7 @@ import { timestamp } from '../../api/convert/time.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import { restoreCommandOf } from '../plan/backups.ts';
 import { progressOf } from '../plan/progress.ts';
+import { stoppedFieldOf } from './stops.ts';
 import { taskWarningsOf } from './task-warnings.ts';
 
 /** Short enough that a client soon notices a manager that has lost its leader. */
@@ -59,6 +60,7 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     WentBack: wentBack,
     ...(removedAgain.length > 0 && { RemovedAgain: removedAgain }),
     ...(kept.length > 0 && { Kept: kept }),
+    ...stoppedFieldOf(view, deployment),
     ...(status.goingBackError !== undefined && { RollbackError: status.goingBackError }),
     ...(warnings.length > 0 && { Warnings: warnings }),
   };

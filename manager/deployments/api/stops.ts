@@ -12,7 +12,18 @@ import type { Outline, ServiceWrite } from './outline.ts';
 
 /* A deployment gives a stopped service its spec, and leaves it stopped. */
 
-export function stoppedNamesOf({ services }: StoreView, { spec }: Deployment): string[] {
+export function stoppedFieldOf(view: StoreView, deployment: Deployment): { readonly Stopped?: string[] } {
+  const Stopped = stoppedNamesOf(view, deployment);
+  return Stopped.length > 0 ? { Stopped } : {};
+}
+
+export function stopNotes(view: StoreView, { deployment }: Outline): string[] {
+  return stoppedNamesOf(view, deployment).map(
+    (name) => `service ${name} stays stopped until "shoal start ${shortName(deployment.stack, name)}"`,
+  );
+}
+
+function stoppedNamesOf({ services }: StoreView, { spec }: Deployment): string[] {
   return spec.services.flatMap(({ name }) => (services.byName(name)?.stopped ? name : []));
 }
 

@@ -4,6 +4,7 @@ import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { type Deployment, type DeploymentId, firstStatus } from '#proto/types/deployment.ts';
 import { deriveId, newId } from '#proto/types/ids.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
+import { refuseStaleStack } from '../../control/planned-on.ts';
 import { withImageVolumes } from '../../control/preparation/image-volumes.ts';
 import { nextDeploymentNumber } from '../../control/revisions.ts';
 import type { ServicesModules, ServicesOpts } from '../../control/services.ts';
@@ -51,7 +52,7 @@ export class Deployments {
 
   /**
    * Stores a deployment together with its new networks, secrets and configs, and returns its number. Throws INVALID_ARGUMENT
-   * with all problems, CONFLICT if too many deployments wait, and the errors of Store.update. On an error nothing is stored.
+   * with all problems, CONFLICT if the plan is stale or too many wait, and the errors of Store.update. On an error nothing is stored.
    */
   submit(request: StackRequest): Promise<number> {
     const { store, mutex, random, clock } = this.#modules;
@@ -63,6 +64,7 @@ export class Deployments {
       refuseProblems(prepared.stack, prepared.problems);
       const { stack, baseline } = request;
       refuseProblems(stack, overtakenProblems(view, prepared, baseline));
+      refuseStaleStack(view, stack, request.plannedOn);
       const spec = { ...prepared.spec, ...(baseline && { startedAtMs: baseline.StartedAt }) };
       const put = newDeployment(view, { stack, spec }, idOf(request) ?? newId(random), clock.wallMs());
       await store.update({ expects: expectationsOf(view, prepared), changes: [...prepared.changes, put] });
@@ -85,11 +87,13 @@ export class Deployments {
   }
 
   /** Removes a stack in one transaction, and returns what went. The leader then deletes the volumes. */
-  remove(stack: string, withVolumes: boolean): Promise<Removal> {
+  remove(stack: string, withVolumes: boolean, plannedOn?: string | null): Promise<Removal> {
     const { store, mutex } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
       const removal = removalOf(view, stack, withVolumes);
+      // A repeated request finds no services.
+      if (removal.services.length > 0) refuseStaleStack(view, stack, plannedOn);
       const changes = removalChanges(view, removal);
       if (changes.length > 0) await store.update({ changes });
       return removal;

@@ -30,6 +30,7 @@ export interface StackRequest extends SpecsRequest {
   readonly unsetVariables?: readonly UnsetVariable[];
   readonly requestId?: string;
   readonly baseline?: StackBaseline | undefined;
+  readonly plannedOn?: string | undefined;
   /** Whether the stack's volumes are backed up first. If absent, the labels of the services decide. */
   readonly backsUp?: boolean;
   /** 0 removes the stack's expiry. If absent, an expiry is renewed. */

@@ -16,30 +16,70 @@ interface DataAccess {
   readonly readOnly: ReadonlyMap<Mount, string>;
   /** The task writes beside other tasks, and none waits for another. */
   readonly overlaps: boolean;
+  /** The data in use on which the command would start a second server, such as `volume db`. */
+  readonly secondWriterOf: readonly string[];
+}
+
+/** The paths of `VOLUME`, and the words of `CMD`. */
+export interface DeclaredImage {
+  readonly paths: readonly string[];
+  readonly command: readonly string[];
+}
+
+export interface AccessFacts {
+  readonly image?: DeclaredImage | undefined;
+  /** The user has accepted a second writer. */
+  readonly isAccepted?: boolean;
 }
 
 /** `container` is that of the one-off task. */
-export function dataAccessOf(view: StoreView, service: Service, container: ContainerSpec): DataAccess {
+export function dataAccessOf(
+  view: StoreView,
+  service: Service,
+  container: ContainerSpec,
+  { image, isAccepted }: AccessFacts,
+): DataAccess {
   const { spec } = service;
   const mounts = (container.mounts ?? []).filter(({ readOnly }) => !readOnly);
   const volumes = mounts.flatMap((mount) => busyVolumeOf(view, service, mount));
   const isOfCompose = hasComposeLifecycle(view, service);
-  if (isOfCompose && (isStep(service) || runsOtherCommand(container, spec.task.container)))
-    return { readOnly: new Map(), overlaps: volumes.length > 0 };
-  const stop = `stop that task first, as with "shoal service scale ${spec.name}=0"`;
-  const remedy = isOfCompose
-    ? `give another command than the service's own, or ${stop}`
-    : `${stop}; or, if both may write, give the volume the label shoal.volume.overlap=true`;
+  if (
+    isOfCompose &&
+    (isAccepted || isStep(service) || !runsOwnCommand(container, spec.task.container, image))
+  )
+    return { readOnly: new Map(), overlaps: volumes.length > 0, secondWriterOf: [] };
   const busy = [...volumes, ...(isOfCompose ? busyBindsOf(view, service, mounts) : [])];
   const warningOf = (what: string): string =>
-    `${what} is read-only for this command, because a task writes to it. To write, ${remedy}`;
-  return { readOnly: new Map(busy.map(({ mount, what }) => [mount, warningOf(what)])), overlaps: false };
+    `${what} is read-only for this command, because a task writes to it. To write, stop that task first, as with "shoal service scale ${spec.name}=0"; or, if both may write, give the volume the label shoal.volume.overlap=true`;
+  return {
+    readOnly: new Map(busy.map(({ mount, what }) => [mount, warningOf(what)])),
+    overlaps: false,
+    secondWriterOf: isOfCompose ? busy.map(({ what }) => what) : [],
+  };
 }
 
-/** The entrypoints of official images pass options without a command to their server. */
-function runsOtherCommand({ command = [], args = [] }: ContainerSpec, own: ContainerSpec): boolean {
-  if (!sameValue(command, own.command ?? [])) return true;
-  return args[0]?.startsWith('-') === false && !sameValue(args, own.args);
+/**
+ * Whether a command is that of the service, with any further options. The entrypoints of official images pass options without a
+ * command to their `CMD`. Only an image with a `VOLUME` tells that its `CMD` is a server, and not an interpreter such as `sh`.
+ */
+function runsOwnCommand(
+  { command = [], args = [] }: ContainerSpec,
+  own: ContainerSpec,
+  image?: DeclaredImage,
+): boolean {
+  const endsAt = (words: readonly string[], at: number): boolean => words[at]?.startsWith('-') ?? true;
+  const [ownCommand, ownArgs] = [own.command ?? [], own.args ?? []];
+  const hasEntrypoint = sameValue(command, ownCommand);
+  if (hasEntrypoint && endsAt(args, 0)) return true;
+  const words = hasEntrypoint ? args : [...command, ...args];
+  const runsCmd = endsAt(ownArgs, 0) || (image?.paths.length && ownArgs[0] === image.command[0]);
+  return [
+    ownArgs,
+    [...ownCommand, ...ownArgs],
+    runsCmd && ownCommand.length === 0 ? (image?.command ?? []) : [],
+  ].some(
+    (each) => each.length > 0 && sameValue(words.slice(0, each.length), each) && endsAt(words, each.length),
+  );
 }
 
 interface BusyMount {

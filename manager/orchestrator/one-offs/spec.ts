@@ -12,7 +12,7 @@ import type {
 import type { StoreView } from '../../store/view.ts';
 import { hostServiceOf } from '../dependencies/joins.ts';
 import { isDerivedVolume } from '../volumes/derived.ts';
-import { dataAccessOf } from './data-access.ts';
+import { type AccessFacts, dataAccessOf } from './data-access.ts';
 
 /* A one-off task is a job of its own, whose spec is derived from that of a service. */
 
@@ -31,6 +31,8 @@ export interface OneOffCommand {
 export interface OneOff {
   readonly spec: ServiceSpec;
   readonly warnings: readonly string[];
+  /** The data in use on which the command would start a second server. The job gets it read-only. */
+  readonly secondWriterOf: readonly string[];
 }
 
 /** The service's own log may be rotated or not kept, but the client must get the whole output. */
@@ -42,10 +44,16 @@ const BASE_NAME_CHARS_MAX = 50;
  * Returns the job that runs a command like a task of the service. It has none of the ports, aliases, host name and labels by
  * which requests find the service's tasks, and belongs to no stack. `suffix` makes its name unique.
  */
-export function oneOffOf(view: StoreView, service: Service, command: OneOffCommand, suffix: string): OneOff {
+export function oneOffOf(
+  view: StoreView,
+  service: Service,
+  command: OneOffCommand,
+  suffix: string,
+  facts: AccessFacts = {},
+): OneOff {
   const { name, task } = service.spec;
   const container = containerOf(service, command);
-  const { readOnly, overlaps } = dataAccessOf(view, service, container);
+  const { readOnly, overlaps, secondWriterOf } = dataAccessOf(view, service, container, facts);
   const mounts = container.mounts?.map((mount) =>
     readOnly.has(mount) ? { ...mount, readOnly: true } : mount,
   );
@@ -62,6 +70,7 @@ export function oneOffOf(view: StoreView, service: Service, command: OneOffComma
       endpoint: { mode: 'dnsrr' },
     },
     warnings: [...readOnly.values()],
+    secondWriterOf,
   };
 }
 

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
@@ -75,6 +76,57 @@ releaseTest(
       t.notRegex((await shoal('volume reset -y data')).err, /Warning/);
       t.is(await generation(), 4);
       t.regex((await shoal('swarm recover --force')).err, /use --yes.*\nCluster production: Recover\?/);
+    });
+  },
+);
+
+releaseTest(
+  'questions: each danger has its own, and a plan that has become stale is not applied',
+  async (t) => {
+    await withSharedNode(t, async (cluster) => {
+      const image = await buildWebImage(cluster, 'm1', '1');
+      const file = join(cluster.folder, 'dangers.yaml');
+      const write = (more: string): void =>
+        writeFileSync(
+          file,
+          `services: {db: {image: '${image}', volumes: ['data:/data'], ${more}}}\nvolumes: {data: {}}`,
+        );
+      const deploy = `deploy shop -f ${file} --observe=0s`;
+      const replicas = () =>
+        cluster.lines('m1', 'service', 'inspect', '-f={{.Spec.Mode.Replicated.Replicas}}', 'shop_db');
+      const answer = async (
+        line: string,
+        answers: Record<string, string>,
+        meanwhile?: () => Promise<unknown>,
+      ) => {
+        const command = atTerminal(t, cluster, line);
+        for (const [question, keys] of Object.entries(answers)) {
+          await command.shows(question);
+          await meanwhile?.();
+          command.type(`${keys}\r`);
+        }
+        return { ...command, code: await command.status };
+      };
+      write('');
+      await cluster.shoal('m1', deploy.split(' '));
+      t.is((await answer('run shop_db', { 'danger second-writer:db?': 'no' })).code, 125);
+
+      let label = 0;
+      const change = () =>
+        cluster.shoal('m1', ['service', 'update', '-d', `--label-add=n=${++label}`, 'shop_db']);
+      write('environment: [A=1]');
+      for (const line of [deploy, 'stack stop shop', 'stack rm shop']) {
+        const stale = await answer(line, { '[y/N]': 'y' }, change);
+        await stale.shows('has changed since the plan was made');
+        t.not(stale.code, 0);
+      }
+
+      write(`ports: ['15432:5432'], deploy: {replicas: 2}`);
+      const [port, writer] = ['danger database-port:db?', 'danger second-writer:db?'];
+      t.is((await answer(deploy, { [writer]: 'yes', [port]: 'y' })).code, 1);
+      t.deepEqual(await replicas(), ['1']);
+      t.is((await answer(`${deploy} --detach`, { [writer]: 'yes', [port]: 'yes' })).code, 0);
+      await waitFor('the service has two replicas', async () => (await replicas())[0] === '2');
     });
   },
 );

@@ -14,21 +14,27 @@ import type { ContentSource } from './source.ts';
 
 const REMEMBERED_MAX = 2_000;
 
-/** Reads the paths of `VOLUME` from images without fetching their layers. A digest has always the same, so they are remembered. */
+/** The paths of `VOLUME`, and the words of `CMD`. */
+export interface Declared {
+  readonly paths: readonly string[];
+  readonly command: readonly string[];
+}
+
+/** Reads `VOLUME` and `CMD` from images without fetching their layers. A digest has always the same, so they are remembered. */
 export class DeclaredVolumes {
-  readonly #byDigest = new Map<Digest, readonly string[]>();
+  readonly #byDigest = new Map<Digest, Declared>();
 
   /** From an index it takes the image for this node, or else the first. */
-  async of(digest: Digest, source: ContentSource, signal?: AbortSignal): Promise<readonly string[]> {
-    const paths = this.#byDigest.get(digest) ?? volumePathsOf(await configOf(digest, source, signal));
+  async of(digest: Digest, source: ContentSource, signal?: AbortSignal): Promise<Declared> {
+    const declared = this.#byDigest.get(digest) ?? declaredIn(await configOf(digest, source, signal));
     if (this.#byDigest.size >= REMEMBERED_MAX) this.#byDigest.clear();
-    this.#byDigest.set(digest, paths);
-    return paths;
+    this.#byDigest.set(digest, declared);
+    return declared;
   }
 }
 
-export function volumePathsOf({ config }: ImageConfig): string[] {
-  return Object.keys(config?.Volumes ?? {});
+export function declaredIn({ config }: ImageConfig): Declared {
+  return { paths: Object.keys(config?.Volumes ?? {}), command: config?.Cmd ?? [] };
 }
 
 async function configOf(root: Digest, source: ContentSource, signal?: AbortSignal): Promise<ImageConfig> {

@@ -2,6 +2,7 @@ import { h } from 'preact';
 import { type Prepared, prepared, type ReplyOf } from '#proto/api/client.ts';
 import type { ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
 import type { RevisionView } from '#proto/api/services.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { request, send } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
@@ -84,12 +85,32 @@ async function updateOf(
   return { current, body, update: prepared('POST /services/{id}/update', args) };
 }
 
+/** The spec on which a dialog's last plan was made. */
+interface Planned {
+  spec?: ServiceSpecJson;
+}
+
+/** Throws if the service no longer has the spec of the plan. The managers refuse a later change, by the update's version. */
+async function confirmedUpdateOf(
+  service: ServiceJson,
+  edit: Omit<Edit, 'command'>,
+  { spec }: Planned,
+): Promise<Update> {
+  const update = await updateOf(service, edit);
+  if (sameValue(update.current.Spec, spec)) return update;
+  throw new Error(
+    `${service.Spec.Name} has changed since the plan was made, so the plan was not applied: open this dialog again for a new plan`,
+  );
+}
+
 async function planUpdate(
   service: ServiceJson,
   edit: Omit<Edit, 'command'>,
+  planned: Planned,
   signal: AbortSignal,
 ): Promise<Content> {
   const { current, update, body } = await updateOf(service, edit);
+  if (!signal.aborted) planned.spec = current.Spec;
   const isRollback = edit.query?.['rollback'] !== undefined;
   const after = isRollback ? current.PreviousSpec : body;
   const changes = changesBetween(current.Spec, after).filter(({ Field }) => !Field.endsWith('.ForceUpdate'));
@@ -103,11 +124,12 @@ function editing<Values extends object>(
   service: ServiceJson,
   editOf: (values: Values) => Edit,
 ): Pick<Action<Values>, 'command' | 'plan' | 'run'> {
+  const planned: Planned = {};
   return {
     command: (values) => editOf(values).command,
-    plan: (values, signal) => planUpdate(service, editOf(values), signal),
+    plan: (values, signal) => planUpdate(service, editOf(values), planned, signal),
     run: async (values) => {
-      const { Warnings } = await send((await updateOf(service, editOf(values))).update);
+      const { Warnings } = await send((await confirmedUpdateOf(service, editOf(values), planned)).update);
       return h(Progress, { id: service.ID, warnings: Warnings ?? [] });
     },
   };
@@ -179,14 +201,16 @@ function rollBack(service: ServiceJson): Action {
 /** The route for revisions cannot be planned, so the plan is that of an update to the same spec. */
 export function restore(service: ServiceJson, { Revision, Spec }: RevisionView): Action {
   const { Name } = service.Spec;
+  const [edit, planned] = [{ apply: () => Spec as ServiceSpecJson }, {}];
   return {
     ...{ title: `Restore revision ${Revision} of ${Name}`, confirm: 'Restore', initial: {} },
     command: () => ['shoal', 'service', 'rollback', Name, `${Revision}`],
-    plan: (_, signal) => planUpdate(service, { apply: () => Spec as ServiceSpecJson }, signal),
+    plan: (_, signal) => planUpdate(service, edit, planned, signal),
     run: async () => {
+      await confirmedUpdateOf(service, edit, planned);
       const args = { id: service.ID, query: { revision: Revision } };
-      const { Warnings = [] } = await request('POST /shoal/services/{id}/rollback', args);
-      return h(Progress, { id: service.ID, warnings: Warnings });
+      await request('POST /shoal/services/{id}/rollback', args);
+      return h(Progress, { id: service.ID, warnings: [] });
     },
   };
 }

@@ -37,20 +37,33 @@ export function rollBackButton(
 }
 
 export function removePreviewButton(name: string, project: string | undefined): Content {
-  const args = { name, query: { volumes: true } };
-  const action = (): Action => ({
+  const action = (): Action => removePreview(name);
+  return h(ActionButton, { label: 'Remove', icon: 'close', right: 'deploy', project, action });
+}
+
+function removePreview(name: string): Action {
+  let plannedOn: string | undefined;
+  return {
     ...{ title: `Remove ${name}`, confirm: 'Remove', isDangerous: true, initial: {} },
     command: () => ['shoal', 'stack', 'rm', '--volumes', name],
     plan: async (_, signal) => {
-      const lines = removalLines(
-        await request('GET /shoal/stacks/{name}/removal', { ...args, signal }),
-        bytesText,
-      );
+      const plan = await request('GET /shoal/stacks/{name}/removal', {
+        name,
+        query: { volumes: true },
+        signal,
+      });
+      plannedOn = plan.PlannedOn;
+      const lines = removalLines(plan, bytesText);
       return h(PlanLines, { notices: ['The preview stops, and its data is deleted.'], lines });
     },
-    run: () => request('DELETE /shoal/stacks/{name}', args).then(() => `${name} is being removed.`),
-  });
-  return h(ActionButton, { label: 'Remove', icon: 'close', right: 'deploy', project, action });
+    run: async () => {
+      await request('DELETE /shoal/stacks/{name}', {
+        name,
+        query: { volumes: true, 'planned-on': plannedOn },
+      });
+      return `${name} is being removed.`;
+    },
+  };
 }
 
 /** `numbers` are those of the unfinished deployments. */
@@ -83,6 +96,7 @@ function rollBack(stack: string, number: number | undefined): Action<Accepted> {
   // What the plan has shown is restored, and only once, also if the request is repeated after a lost reply.
   const query = { deployment: number, 'request-id': crypto.randomUUID() };
   let dangers: readonly string[] = [];
+  let plannedOn: string | undefined;
   return {
     title: `Roll back ${stack}`,
     confirm: 'Roll back',
@@ -99,6 +113,7 @@ function rollBack(stack: string, number: number | undefined): Action<Accepted> {
       if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('; '));
       if (plan.Unchanged) throw new Error(`${stack} already runs as after deployment ${plan.Restores}`);
       query.deployment = plan.Restores;
+      plannedOn = plan.PlannedOn;
       dangers = unacceptedOf(plan.Dangers);
       const warnings = [...plan.Dangers.map(formatProblem), ...(plan.Warnings ?? [])];
       const history = await request('GET /shoal/stacks/{name}/deployments', { name: stack, signal });
@@ -114,7 +129,10 @@ function rollBack(stack: string, number: number | undefined): Action<Accepted> {
       return html`${h(PlanLines, { notices, lines: changeLines(plan), warnings })}${h(Facts, { facts })}`;
     },
     run: async ({ accepted }) => {
-      const args = { name: stack, query: { ...query, accept: accepted.join() || undefined } };
+      const args = {
+        name: stack,
+        query: { ...query, accept: accepted.join() || undefined, 'planned-on': plannedOn },
+      };
       return rollBackText((await request(line, args)) as StackRollbackView);
     },
   };

@@ -7,9 +7,12 @@ import {
   serviceViolations,
 } from '#manager/orchestrator/policy/violations.ts';
 import type { StackJson } from '#proto/api/stacks.ts';
+import { unacceptedOf } from '#proto/text/plans/dangers.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { composeProjects, machineVariables } from '#test/support/e2e/compose-projects.ts';
 import { releaseTest } from '#test/support/suite.ts';
+import { DIGEST } from '../../../unit/manager/api/lab.ts';
+import { StackLab } from '../../../unit/manager/deployments/api/stack-lab.ts';
 import { ShopCluster } from '../../../unit/manager/orchestrator/policy/shop.ts';
 
 /* test/release/compose-projects.test.ts deploys these projects. */
@@ -50,3 +53,32 @@ for (const [at, project] of composeProjects().entries())
       t.deepEqual(exceptionsFor(name, stack), project.exceptions);
     },
   );
+
+releaseTest(
+  'Compose projects: a first deployment has no danger but a database port, and a new variable has none',
+  async (t) => {
+    for (const project of composeProjects()) {
+      const env = {
+        ...docker.env(SOCKET),
+        ...machineVariables(project, { dataRoot: '/srv', socket: SOCKET }),
+      };
+      const { name, stack } = await loadStack({ cwd: project.folder, env });
+      await using lab = await StackLab.open();
+      const containers = decodeStackRequest(name, stack).services.map(({ task }) => task.container);
+      for (const { image } of containers) lab.api.images.known.set(image, DIGEST);
+      const first = unacceptedOf((await lab.plan(stack, name)).Dangers);
+      t.deepEqual(
+        first.filter((each) => !each.startsWith('database-port:')),
+        [],
+        name,
+      );
+      await lab.deploy(stack, name);
+      const Services = stack.Services.map((each) => {
+        const task = each['TaskTemplate'] as { ContainerSpec: { Env?: string[] } };
+        const Env = [...(task.ContainerSpec.Env ?? []), 'ADDED=1'];
+        return { ...each, TaskTemplate: { ...task, ContainerSpec: { ...task.ContainerSpec, Env } } };
+      });
+      t.like(await lab.plan({ ...stack, Services }, name), { Unchanged: false, Dangers: [undefined] }, name);
+    }
+  },
+);

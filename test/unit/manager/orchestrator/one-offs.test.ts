@@ -175,6 +175,28 @@ test("one-off: the service's own command gets no data to which a server writes",
   t.deepEqual(commands.map(readOnlyCount), [2, 2, 2, 2, 0]);
 });
 
+test("one-off: the command of a server's image counts as its own, but not the shell of a base image", (t) => {
+  const sim = new ReportingCluster();
+  const mounts = [mount('data')];
+  const db = sim.deploy('db', mounts, OF_COMPOSE);
+  const postgres = { paths: ['/data'], command: ['postgres'] };
+  const cases = [
+    ['', 'postgres -p 5433', postgres, true],
+    ['', 'psql', postgres, false],
+    ['-c fsync=off', 'postgres', postgres, true],
+    ['postgres -c fsync=off', 'postgres', postgres, true],
+    ['manage.py runserver', 'manage.py runserver --noreload', undefined, true],
+    ['manage.py runserver', 'manage.py migrate', undefined, false],
+    ['sh -c serve', 'sh -c ls', { paths: [], command: ['sh'] }, false],
+  ] as const;
+  for (const [own, given, image, isDanger] of cases) {
+    sim.template(db, { container: { image: 'db:1', args: own.split(' ').filter(Boolean), mounts } });
+    sim.advance(30_000);
+    const { secondWriterOf } = oneOffOf(sim.view, sim.get(db), { args: given.split(' ') }, 'x', { image });
+    t.deepEqual(secondWriterOf, isDanger ? ['volume data'] : [], `${given} beside ${own}`);
+  }
+});
+
 test("one-off: a finished step runs again on another service's volume", (t) => {
   const sim = new ReportingCluster();
   sim.deploy('web', [mount('data')], OF_COMPOSE);

@@ -163,7 +163,7 @@ test('a plan names the stopped services, and is refused if a job or a new servic
   lab.store.write([{ kind: 'setStopped', serviceId: lab.view.services.byName('shop_db')!.id, on: true }]);
   await lab.settle();
   const plan = await lab.plan({ Services: [service('db'), job(1), needsDb('web', 2)] });
-  t.deepEqual(plan.Problems, []);
+  t.deepEqual([plan.Problems, plan.Stopped], [[], ['shop_db']]);
   t.true(plan.Warnings?.includes('service shop_db stays stopped until "shoal start db"'));
   const { Problems } = await lab.plan({
     Services: [service('db'), job(2), needsDb('web', 2), needsDb('new', 1)],

@@ -2,7 +2,7 @@ import test from 'ava';
 import type { DeploymentRequest, StackBaseline } from '#proto/api/stacks.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Answer } from '../../api/lab.ts';
-import { StackLab, service } from './stack-lab.ts';
+import { publishing, StackLab, service } from './stack-lab.ts';
 
 const OVERTAKEN = /deployment \d started after this command/;
 const SCALING = { Mode: { Replicated: { Replicas: 2 } } };
@@ -81,46 +81,85 @@ test('overtaken: by a direct update of a container, but not by scaling', async (
   t.regex(await responseTo(lab, slow), OVERTAKEN);
 });
 
-test('unfinished deployment: an update or rollback that it would undo is refused, but not scaling', async (t) => {
+test('unfinished deployment: an update or rollback that it would undo is refused', async (t) => {
   await using lab = await deployedLab();
   await lab.deploy(version(2));
   await lab.submit(version(4));
   for (const query of ['', '&rollback=previous'])
     t.regex(JSON.stringify((await update(lab, HOTFIX, query)).body), /deployment 3, which would undo/);
-  t.is((await update(lab, SCALING)).status, 200);
   await lab.api.call('POST', '/shoal/stacks/shop/abort');
   t.is((await update(lab, HOTFIX)).status, 200);
   await lab.settle();
   t.deepEqual(lab.view.services.byName('shop_web')?.spec.task.container.env, ['VERSION=3']);
 });
 
-test('unfinished deployment: an update warns of the settings that it will lose', async (t) => {
+test('unfinished deployment: a change of replicas, labels or ports is refused, unless the deployment keeps it', async (t) => {
   await using lab = await deployedLab();
-  const response = async (change: object): Promise<string> => {
-    const { status, body } = await update(lab, change);
-    t.is(status, 200);
-    return JSON.stringify(body);
+  await lab.submit({ Services: version(2).Services.map((each) => ({ ...each, ...SCALING })) });
+  const changes = {
+    replicas: { Mode: { Replicated: { Replicas: 3 } } },
+    'label team': { Labels: { [STACK_LABEL]: 'shop', team: 'a' } },
+    ports: publishing(8080),
   };
-  const mode = (): unknown => lab.view.services.byName('shop_web')?.spec.mode;
+  for (const [lost, change] of Object.entries(changes))
+    t.regex(JSON.stringify((await update(lab, change)).body), new RegExp(`would undo the change .*${lost}`));
+  t.is((await update(lab, SCALING)).status, 200);
+});
+
+const CHANGES: Record<string, (lab: StackLab) => Promise<unknown>> = {
+  'a deployment': (lab) => lab.deploy(version(5)),
+  scaling: (lab) => update(lab, SCALING),
+  'a stop': (lab) => lab.api.call('POST', '/shoal/services/shop_web/stop?force=1'),
+};
+for (const [what, change] of Object.entries(CHANGES))
+  test(`stale plan: after ${what}, a deployment, a rollback and a removal are refused`, async (t) => {
+    await using lab = await deployedLab();
+    await lab.deploy(version(2));
+    const { PlannedOn = '' } = await lab.plan(version(3));
+    await change(lab);
+    const answers = [
+      await lab.submit({ ...version(3), PlannedOn }),
+      await lab.api.call('POST', `/shoal/stacks/shop/rollback?deployment=1&planned-on=${PlannedOn}`),
+      await lab.api.call('DELETE', `/shoal/stacks/shop?planned-on=${PlannedOn}`),
+    ];
+    t.deepEqual(
+      answers.map(({ status }) => status),
+      [409, 409, 409],
+    );
+  });
+
+test('stale plan: not by the progress of a deployment that the plan has seen, or for a repeated request', async (t) => {
+  await using lab = await deployedLab();
   await lab.submit(version(2));
-  t.regex(await response(SCALING), /deployment 2 is about to overwrite .* shop_web \(replicas\)/);
-  t.notRegex(await response({ Mode: { Replicated: { Replicas: 1 } } }), /overwrite/);
-  t.regex(
-    await response({ ...SCALING, Labels: { [STACK_LABEL]: 'shop', team: 'a' } }),
-    /replicas, .*label team/,
+  const { PlannedOn = '' } = await lab.plan(version(3));
+  await lab.settle();
+  const request = { ...version(3), PlannedOn, RequestID: 'once' };
+  t.like(
+    [await lab.submit(request), await lab.submit(request)],
+    [{ status: 201 }, { body: { Deployment: 3 } }],
   );
-  await lab.settle();
-  t.like(mode(), { replicas: 1 });
-  t.notRegex(await response(SCALING), /overwrite/);
-  await lab.settle();
-  t.like(mode(), { replicas: 2 });
+});
+
+test('stale plan: a restart is refused after a deployment, but may be repeated', async (t) => {
+  await using lab = await deployedLab();
+  const restart = (query: string) =>
+    lab.api.call('POST', `/shoal/services/shop_web/restart?force=1&${query}`);
+  const plan = async () =>
+    `planned-on=${((await restart('dry-run=1')).body as { PlannedOn: string }).PlannedOn}`;
+  const old = await plan();
+  await lab.deploy(version(2));
+  const fresh = await plan();
+  t.like(
+    [await restart(old), await restart(fresh), await restart(fresh)],
+    [{ status: 409 }, { status: 200 }, { status: 200 }],
+  );
 });
 
 test('unfinished deployment: the plan of the next one names what that undoes', async (t) => {
   await using lab = await deployedLab();
   const ahead = { Services: [...version(2).Services, service('db')] };
-  await lab.submit(ahead);
   await update(lab, SCALING);
+  await lab.submit(ahead);
   const dangers = JSON.stringify((await lab.plan(version(1))).Dangers);
   t.regex(dangers, /then changes it back/);
   t.regex(dangers, /then removes it/);
@@ -153,12 +192,15 @@ const ROLLBACKS = {
   'a revision': (lab: StackLab) => lab.api.call('POST', '/shoal/services/shop_web/rollback?revision=1'),
 };
 for (const [target, rollBack] of Object.entries(ROLLBACKS))
-  test(`unfinished deployment: a rollback to ${target} warns of the settings that it will lose`, async (t) => {
+  test(`unfinished deployment: a rollback to ${target} is refused if its settings would be lost`, async (t) => {
     await using lab = await deployedLab();
     await update(lab, SCALING);
     await lab.settle();
     await lab.submit({ Services: version(2).Services.map((each) => ({ ...each, ...SCALING })) });
-    t.regex(JSON.stringify((await rollBack(lab)).body), /deployment 3 is about to overwrite .* \(replicas\)/);
+    t.regex(
+      JSON.stringify((await rollBack(lab)).body),
+      /deployment 3, which would undo the change \(replicas\)/,
+    );
     await lab.settle();
     t.like(lab.view.services.byName('shop_web')?.spec.mode, { replicas: 2 });
   });
