@@ -38,7 +38,8 @@ function planJob(state: ServiceState, nowMs: number): Plan {
 
 /** Returns the spec version of the tasks of the run in progress; undefined if the job has none. */
 function runOf(service: Service): number | undefined {
-  if (!isScheduled(service.spec)) return service.withoutRun ? undefined : service.specVersion;
+  const hasRun = !service.withoutRun || service.spec.mode.kind === 'global-job';
+  if (!isScheduled(service.spec)) return hasRun ? service.specVersion : undefined;
   const last = service.schedule?.runs.at(-1);
   return last?.endedAtMs === undefined ? last?.specVersion : undefined;
 }
@@ -99,15 +100,20 @@ function isComplete({ status }: Task): boolean {
   return status.state === TaskState.Complete;
 }
 
-/** Returns the slots that must complete, also those without a task. */
+/**
+ * Returns the slots that must complete, also those without a task. A global job that got its spec without a run, as in a
+ * rollback, still runs on the nodes that join later.
+ */
 function jobSlots(state: ServiceState): Slot[] {
-  const { mode } = state.service.spec;
+  const { id, spec, specVersion, withoutRun } = state.service;
+  const { mode } = spec;
+  const skippedAtMs = withoutRun ? state.view.revision(id, specVersion)?.createdAtMs : undefined;
   const existing = new Map(state.slots.map((slot) => [slot.key, slot]));
   const keys =
     mode.kind === 'replicated-job'
       ? Array.from({ length: mode.totalCompletions }, (_, index) => index + 1)
       : [...state.view.nodes.all()]
-          .filter((node) => isAccepting(node) && state.suits(node))
+          .filter((node) => isAccepting(node) && state.suits(node) && node.createdAtMs > (skippedAtMs ?? -1))
           .map(({ id }) => id);
   return keys.map((key) => existing.get(key) ?? { key, tasks: [] });
 }
