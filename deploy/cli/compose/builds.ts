@@ -1,9 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import type { FileFilter } from './checkout/checkout.ts';
 import { type ComposeBuild, type ComposeDataReference, entryOf } from './model.ts';
-import { type ServiceContext, serviceNameOf } from './project.ts';
+import { imageNameOf, type ServiceContext, serviceNameOf } from './project.ts';
 import { readFile, readVariable } from './secrets-and-configs.ts';
-import { imageOf } from './service.ts';
 
 /** An image to build before the deployment. */
 export interface StackBuild {
@@ -33,7 +32,7 @@ export function buildsOf(context: ServiceContext): StackBuild[] {
     {
       service: context.name,
       fullName: serviceNameOf(context.project, context.name),
-      image: imageOf(context),
+      image: imageNameOf(context.project.model, context.name, context.service),
       build,
       ...(platform === undefined ? {} : { platform }),
       ...(context.project.isTracked && { filter: context.project.isTracked }),

@@ -6,12 +6,14 @@ import { invalid } from '#proto/base/errors.ts';
 import { fetchedPlugin } from '../docker-programs.ts';
 import { readMessages } from './compose-messages.ts';
 import { type ComposeOutput, type ComposeProgram, findCompose } from './compose-program.ts';
+import { withJobsAsServices, withWrittenJobs } from './jobs.ts';
 import { type ComposeModel, entryOf } from './model.ts';
 import { parseModel, parseOutput } from './parse-output.ts';
 import { servicesOf } from './project.ts';
 import type { LoadOpts } from './project-files.ts';
 import { defaultFilesOf, directoryOf, textOf, withAbsolutePaths } from './project-files.ts';
 import { keysNamedByRoutes } from './route-labels.ts';
+import { writtenServices } from './variables/unset.ts';
 
 const PREVIEW_FILES = ['compose.preview.yaml', 'compose.preview.yml'];
 
@@ -54,8 +56,11 @@ export class ComposeFiles {
     return this.#config([], this.#opts.cwd);
   }
 
-  /** Returns the names of the services of all profiles; none if Compose cannot read the files. */
+  /** Returns the names of the services, jobs and hooks of all profiles; none if Compose cannot read the files. */
   async allServices(): Promise<string[]> {
+    // `--services` lists no jobs and hooks, which Compose 2 does not have.
+    const written = this.version.startsWith('2.') ? undefined : await this.uninterpolated();
+    if (written !== undefined) return Object.keys(writtenServices(written)).sort();
     const { succeeded, stdout } = await this.#config(['--services'], this.#opts.cwd, { profiles: ['*'] });
     return succeeded ? stdout.split('\n').filter(Boolean).sort() : [];
   }
@@ -65,7 +70,7 @@ export class ComposeFiles {
     const { succeeded, stdout } = await this.#config(['--no-interpolate'], this.#opts.cwd, {
       profiles: ['*'],
     });
-    return succeeded ? parseOutput(stdout) : undefined;
+    return succeeded ? withWrittenJobs(parseOutput(stdout)) : undefined;
   }
 
   /** Returns a model that still has `env_file`; undefined if no file can have that key. Throws if Compose cannot print it. */
@@ -73,7 +78,7 @@ export class ComposeFiles {
     const texts = (await this.#files()).map(textOf);
     if (texts.every((text) => text !== '' && !/env_file|include|extends/.test(text))) return undefined;
     const { succeeded, stdout, stderr } = await this.#config(['--no-interpolate'], this.#opts.cwd);
-    if (succeeded) return parseOutput(stdout);
+    if (succeeded) return withWrittenJobs(parseOutput(stdout));
     throw invalid(
       `Docker Compose ${this.version} cannot list the files of env_file (${readMessages(stderr).error}): use the long syntax there, or a newer Compose`,
     );
@@ -123,7 +128,7 @@ export class ComposeFiles {
     // With this option, Compose looks for each `env_file` in its working directory.
     const output = await this.#config(['--no-path-resolution'], this.directory);
     return new Map(
-      servicesOf(parseModel(printed(output))).map(([name, { volumes = [] }]) => {
+      servicesOf(withJobsAsServices(parseModel(printed(output)))).map(([name, { volumes = [] }]) => {
         const binds = volumes.filter(({ type, source = '' }) => type === 'bind' && !/^[/~]/.test(source));
         return [name, new Set(binds.map(({ target = '' }) => target))];
       }),

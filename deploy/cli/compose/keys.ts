@@ -40,6 +40,11 @@ function broken(keys: string, note: string): Row {
   return { ...warned(keys, note), level: 'broken' };
 }
 
+/** jobs.ts turns what is below these keys into services, whose keys are then checked. */
+function asJobs(keys: string, note: string): Row {
+  return row('translated', true)(keys, note);
+}
+
 /** Compose applies these keys before it prints the model. */
 function resolved(keys: string): Row {
   return row('translated', true)(keys, 'applied by Compose');
@@ -64,6 +69,10 @@ const SERVICE_KEYS: readonly Row[] = [
     'labels of the containers; those of the service are `deploy.labels`; [`shoal.http.*`](../guides/https.md) counts in both',
   ),
   translated('restart', '`unless-stopped` means `always`; for the default, see above'),
+  asJobs(
+    'pre_start',
+    '[a job for each hook](../guides/migrations.md#run-a-migration-in-pre_start); `per_replica: true` is refused',
+  ),
   translated('scale', 'the number of replicas'),
   translated('container_name links', 'further names of the service in its networks'),
   translated(
@@ -137,6 +146,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   '': [
     translated('name', 'the name of the stack'),
     resolved('version include'),
+    asJobs('jobs', '[cron jobs, and jobs that you start by hand](../guides/cron-jobs.md#jobs-of-compose)'),
     refused('models', NO_MODELS),
   ],
   [SERVICE]: SERVICE_KEYS,

@@ -15,6 +15,7 @@ import { UMASK_NOTE } from './file-origins.ts';
 import { projectPathOf, spellingsOf } from './folders/binds.ts';
 import { findPlaces } from './folders/find-places.ts';
 import { NEW_STACK, type StackState, type Upload } from './folders/places.ts';
+import { withJobsAsServices } from './jobs.ts';
 import { dataOnDiskOf, readLocalPath } from './local-paths.ts';
 import { type ComposeData, type ComposeModel, entryOf } from './model.ts';
 import { externalVolumesOf } from './mounts.ts';
@@ -124,7 +125,7 @@ async function readModel(
 ): Promise<ReadModel> {
   const [{ succeeded, stdout, stderr }, all] = await Promise.all([files.config(), files.allServices()]);
   const { unsetVariables, warnings, error } = readMessages(stderr);
-  const model = succeeded ? parseModel(stdout) : undefined;
+  const model = succeeded ? withJobsAsServices(parseModel(stdout), findings) : undefined;
   const UnsetVariables = await checkVariables(unsetVariables, { files, opts, model }, findings);
   if (model === undefined)
     throw unreadable(

@@ -11,6 +11,7 @@ export interface ComposeModel {
   readonly 'x-shoal-cluster'?: unknown;
   readonly 'x-shoal-shared-secrets'?: unknown;
   readonly services?: Named<ComposeService>;
+  readonly jobs?: Named<ComposeJob>;
   readonly networks?: Named<ComposeNetwork>;
   readonly volumes?: Named<ComposeVolume>;
   readonly secrets?: Named<ComposeData>;
@@ -64,6 +65,7 @@ export interface ComposeService {
   readonly platform?: string;
   readonly ports?: readonly ComposePort[];
   readonly post_start?: readonly ComposeHook[];
+  readonly pre_start?: readonly ComposePreStart[];
   readonly pre_stop?: readonly ComposeHook[];
   readonly privileged?: boolean;
   readonly pull_policy?: string;
@@ -87,6 +89,19 @@ export interface ComposeService {
   readonly volumes?: readonly ComposeMount[];
   readonly volumes_from?: Texts;
   readonly working_dir?: string;
+}
+
+export interface ComposePreStart extends ComposeService {
+  readonly per_replica?: boolean;
+}
+
+export interface ComposeJob extends ComposeService {
+  readonly triggers?: {
+    readonly manual?: boolean;
+    readonly schedule?: readonly Partial<
+      Record<'cron' | 'timezone' | 'concurrency' | 'missed_fires', string>
+    >[];
+  };
 }
 
 interface ComposeAttachment {

@@ -100,7 +100,9 @@ export function identityOf(given: Location & Pick<LoadOpts, 'name'>): Identity |
   variables['COMPOSE_PROJECT_NAME'] = name;
   const key = models.findLast((model) => CLUSTER_KEY in model)?.[CLUSTER_KEY];
   const clusters = Array.isArray(key) ? key.map(expand) : expand(key);
-  const services = models.flatMap((model) => Object.keys(model['services'] ?? {}));
+  const services = models.flatMap((model) =>
+    [model['services'], model['jobs']].flatMap((each) => Object.keys(each ?? {})),
+  );
   return { name, clusters, services, isEncrypted, faults };
 }
 

@@ -72,6 +72,11 @@ export function servicesOf({ services = {} }: ComposeModel): [name: string, serv
   return Object.entries(services);
 }
 
+/** A service that is only built has the image name that Compose gives it, as far as that is a valid one. */
+export function imageNameOf(model: ComposeModel, name: string, { image }: ComposeService): string {
+  return image ?? `${model.name}-${name}`.toLowerCase().replace(/[._-]*[._][._-]+|-+[._]/g, '-');
+}
+
 /** Replaces dots, which Compose allows in the names of services and networks, and the cluster does not. */
 export function withoutDots(name: string): string {
   return name.replaceAll('.', '-');

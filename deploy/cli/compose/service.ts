@@ -17,7 +17,13 @@ import { filled, type Compose as Json } from './json.ts';
 import { mountsOf } from './mounts.ts';
 import { type AttachmentJson, attachmentsOf, nameLabelOf } from './networks.ts';
 import { loopbackLabelOf, type PortJson, portsOf } from './ports.ts';
-import { type MountJson, type ServiceContext, serviceNameOf, withStackLabel } from './project.ts';
+import {
+  imageNameOf,
+  type MountJson,
+  type ServiceContext,
+  serviceNameOf,
+  withStackLabel,
+} from './project.ts';
 import type { BoundFile } from './relative-binds.ts';
 import { resourcesOf } from './resources.ts';
 import { routeLabelsOf } from './route-labels.ts';
@@ -48,7 +54,7 @@ export function serviceOf(context: ServiceContext): {
     networks: attachmentsOf(context),
     devices: devicesOf(context),
   };
-  const Image = imageOf(context);
+  const Image = imageNameOf(project.model, context.name, service);
   const labels = {
     ...healthLabelOf(context),
     ...service.deploy?.labels,
@@ -100,13 +106,6 @@ function checkedDataUsesOf(
   const configs = [...dataUsesOf(context, 'configs'), ...files.map(({ use }) => use)];
   checkTargetsFit(context, mounts, [...filePathsOf('secrets', secrets), ...filePathsOf('configs', configs)]);
   return { secrets, configs };
-}
-
-/** A service that is only built has the image name that Compose gives it, as far as that is a valid one. */
-export function imageOf({ project, name, service }: ServiceContext): string {
-  return (
-    service.image ?? `${project.model.name}-${name}`.toLowerCase().replace(/[._-]*[._][._-]+|-+[._]/g, '-')
-  );
 }
 
 function referencesOf(field: 'SecretName' | 'ConfigName', uses: readonly DataUse[]): Json[] | undefined {

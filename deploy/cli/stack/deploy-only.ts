@@ -10,7 +10,7 @@ import { StackImages } from './build/stack-images.ts';
 import { imagePrefixOf, requestOf } from './deploy-request.ts';
 import type { Run } from './deploy-run.ts';
 import { folderImagesOf } from './folders/folder-images.ts';
-import { dependenciesOf, judgeDependencies, notesOnOthers, partOf } from './only-services.ts';
+import { dependenciesOf, judgeDependencies, notesOnOthers, partOf, withHooks } from './only-services.ts';
 import { unfinishedServices } from './other-deployments.ts';
 import { StackClient } from './stack-client.ts';
 
@@ -18,7 +18,8 @@ import { StackClient } from './stack-client.ts';
 export async function withChosenServices(run: Run): Promise<Run> {
   const { loaded, opts } = run;
   if (opts.only === undefined || loaded.problems.length > 0) return run;
-  const names = opts.only.flatMap((list) => list.split(',')).map((name) => fullNameOf(name, loaded));
+  const given = opts.only.flatMap((list) => list.split(',')).map((name) => fullNameOf(name, loaded));
+  const names = withHooks(loaded.stack, given);
   const isChosen = (name: string): boolean => names.includes(serviceNameOf({ stack: loaded.name }, name));
   const other = opts.rebuild?.find((name) => !isChosen(name));
   if (other !== undefined)

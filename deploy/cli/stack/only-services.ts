@@ -1,5 +1,6 @@
 import type { NamedJson, StackJson, StackProblem } from '#proto/api/stacks.ts';
 import { asNote, asWarning, type StackWarning } from '#proto/text/deployment-problems.ts';
+import { isHookOf } from '#proto/types/pre-start.ts';
 import { ROUTE_PREFIX } from '#proto/types/settings/http-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { fullNamesOf, shortName } from '#proto/types/stacks.ts';
@@ -14,6 +15,16 @@ interface ServiceJson extends NamedJson {
       readonly Configs?: readonly { readonly ConfigName: string }[];
     };
   };
+}
+
+/** Adds the `pre_start` hooks, which are part of their service. */
+export function withHooks({ Services }: StackJson, names: readonly string[]): string[] {
+  const hooks = Services.map(({ Name }) => Name).filter((name) =>
+    Services.some(
+      ({ Name, Labels: labels = {} }) => names.includes(Name) && isHookOf(name, { name: Name, labels }),
+    ),
+  );
+  return [...new Set([...names, ...hooks])];
 }
 
 /** Returns these services of a stack, with only the networks, secrets and configs that they use. */

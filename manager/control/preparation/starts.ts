@@ -1,5 +1,6 @@
 import type { NoticeLevel, StackDanger } from '#proto/api/stacks.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { serviceOfHook } from '#proto/types/pre-start.ts';
 import { followsCompose, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
@@ -16,6 +17,7 @@ import {
   unnamedPathsOf,
   withLastingVolumes,
 } from './lasting-volumes.ts';
+import { withVolumesOfService } from './pre-start.ts';
 import type { SpecsDraft, SpecsRequest } from './request.ts';
 
 /* Decides what the new tasks of a service keep of the old ones' data, and what the plan says about it. */
@@ -38,7 +40,7 @@ export function prepareStarts(
   specs: readonly ServiceSpec[],
 ): { readonly services: ServiceSpec[]; readonly dangers: StackDanger[] } {
   const dangers: StackDanger[] = [];
-  const services = specs.map((requested) => {
+  const prepare = (requested: ServiceSpec): ServiceSpec => {
     const service = view.services.byName(requested.name);
     const running = service?.spec;
     const wanted = request.isLiteral ? requested : withRunningOrigins(requested, running);
@@ -54,7 +56,11 @@ export function prepareStarts(
     for (const loss of kept ? [] : losses(outcome))
       dangers.push(dangerAt(stack, wanted, { kind: 'data-left', key: 'volumes' }, loss));
     return outcome.spec;
-  });
+  };
+  const others = specs.map((spec) => (serviceOfHook(spec.name) ? spec : prepare(spec)));
+  const services = others.map((spec) =>
+    serviceOfHook(spec.name) ? prepare(withVolumesOfService(spec, others)) : spec,
+  );
   return { services, dangers };
 }
 

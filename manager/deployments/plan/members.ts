@@ -1,5 +1,6 @@
 import type { ChangedService, Deployment, DeploymentSpec } from '#proto/types/deployment.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
+import { isHookOf, serviceOfHook } from '#proto/types/pre-start.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { Dependency } from '#proto/types/settings/value-types.ts';
@@ -89,13 +90,23 @@ export class Members {
     if (isScheduled(wanted) || this.#spec.restores !== undefined || state?.service.stopped) return false;
     if (state && lostRunOf(state) && !changesTasks(state.service, wanted)) return true;
     if (!isJob(wanted.mode)) return false;
-    if (state === undefined || settingsOf(wanted).deployRun === 'always') return true;
+    if (state === undefined || settingsOf(wanted).deployRun === 'always' || this.#precedesNewTasks(wanted))
+      return true;
     const { service } = state;
     if (changesTasks(service, wanted) || !sameValue(service.spec.mode, wanted.mode)) return true;
     if (service.withoutRun) return !hasLastRunCompleted(state);
     const result = isScheduled(service.spec) ? 'failed' : resultOfRun(state, 0);
     // Any new spec stops a run in progress, so the run has to start again.
     return result === undefined ? isRunHeldUp(state) || !isUnchanged(service, wanted) : result === 'failed';
+  }
+
+  /** Whether a job is a `pre_start` hook of a service whose containers the deployment creates. */
+  #precedesNewTasks({ name }: ServiceSpec): boolean {
+    const owner = this.byName(serviceOfHook(name) ?? '');
+    if (owner === undefined || !isHookOf(name, owner.wanted)) return false;
+    return (
+      owner.state === undefined || changesTasks(owner.state.service, owner.wanted) || this.runsJob(owner)
+    );
   }
 
   /** Whether a service that has exited with 0 gets its spec without running, as a job does in a rollback. */

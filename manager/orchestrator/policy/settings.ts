@@ -20,6 +20,7 @@ const TASK_RULES: Readonly<Record<keyof typeof TASK_SETTINGS, Rule<string>>> = {
   // In the host's network, which needs a right of its own, it asks the ports of the node.
   trafficCheck: allowed,
   trafficCheckEveryMs: allowed,
+  preStart: allowed,
   postStart: hooks,
   preStop: hooks,
   joins: owned('a service'),

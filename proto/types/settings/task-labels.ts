@@ -10,11 +10,19 @@ export function startSameTasks(a: LabelMap | undefined, b: LabelMap | undefined)
 
 function startSettingsOf(labels: LabelMap | undefined): unknown[] {
   const {
+    preStart = '',
     postStart = [],
     joins,
     joinedNamespaces,
     trafficCheck,
     trafficCheckEveryMs,
   } = settingsOf({ labels });
-  return [postStart, joins?.fullNames ?? [], joinedNamespaces, trafficCheck ?? {}, trafficCheckEveryMs];
+  return [
+    preStart,
+    postStart,
+    joins?.fullNames ?? [],
+    joinedNamespaces,
+    trafficCheck ?? {},
+    trafficCheckEveryMs,
+  ];
 }

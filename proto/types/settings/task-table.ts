@@ -1,7 +1,7 @@
 import { isJsonObject } from '../../base/json.ts';
 import { fullNamesOf } from '../stacks.ts';
 import type { Setting } from './setting.ts';
-import { duration, type ValueType } from './value-types.ts';
+import { duration, plainText, type ValueType } from './value-types.ts';
 
 /* The settings that run commands or checks in the tasks of a service, or put them into the namespaces of another service. */
 
@@ -89,6 +89,11 @@ export const TASK_SETTINGS = {
     fallback: '2s',
     help: 'The pause between two traffic checks.',
     needs: 'shoal.traffic.check',
+  },
+  preStart: {
+    label: 'shoal.hook.pre-start',
+    type: plainText('a digest of the hooks'),
+    help: '`shoal deploy` sets it for `pre_start`. The jobs `SERVICE-pre-start-N` run whenever a deployment replaces the tasks, and a new value replaces them.',
   },
   postStart: {
     label: 'shoal.hook.post-start',

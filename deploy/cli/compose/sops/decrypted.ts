@@ -1,7 +1,6 @@
 import { join, relative, resolve } from 'node:path';
 import type { FieldChange, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { isJsonObject } from '#proto/base/json.ts';
 import type { Findings, Report } from '#proto/text/deployment-problems.ts';
 import { noticeFields, noticesOf } from '#proto/text/plans/notices.ts';
 import { deriveId } from '#proto/types/ids.ts';
@@ -12,7 +11,7 @@ import type { ComposeModel, ComposeService, Named } from '../model.ts';
 import { servicesOf } from '../project.ts';
 import { directoryOf, type LoadOpts, textOf, withAbsolutePaths } from '../project-files.ts';
 import { interpolated } from '../variables/interpolate.ts';
-import { type EnvFile, envFilesOf } from '../variables/unset.ts';
+import { type EnvFile, envFilesOf, writtenServices } from '../variables/unset.ts';
 import { CIPHER_TEXT, checkedFormatOf, decrypt, type SopsFormat, sopsFormatOf } from './sops.ts';
 import { parseVariables } from './variables.ts';
 
@@ -228,10 +227,6 @@ export async function unreadableEnvFile(files: ComposeFiles): Promise<string | u
         return `${path} is encrypted as ${format}, expected lines NAME=VALUE: ${AS_DOTENV}`;
     }
   return undefined;
-}
-
-function writtenServices(written: unknown): Readonly<Record<string, unknown>> {
-  return isJsonObject(written) && isJsonObject(written['services']) ? written['services'] : {};
 }
 
 function namesIn(text: string): string[] {

@@ -181,10 +181,9 @@ export interface Assignment {
  */
 export function readAssignments(opts: LoadOpts, directory: string, written: unknown): Assignment[] {
   const given = (opts.envFiles ?? []).map((file) => resolve(opts.cwd, file));
-  const services = isJsonObject(written) && isJsonObject(written['services']) ? written['services'] : {};
   return [
     ...(given.length > 0 ? given : [join(directory, '.env')]).flatMap(assignmentsIn),
-    ...Object.entries(services).flatMap(([service, keys]) =>
+    ...Object.entries(writtenServices(written)).flatMap(([service, keys]) =>
       envFilesOf(keys)
         .flatMap(({ path }) => assignmentsIn(resolve(directory, path)))
         .map((assignment) => ({ ...assignment, service })),
@@ -199,10 +198,18 @@ export interface EnvFile {
 
 /** Returns the `env_file` of a service in the model before the interpolation. */
 export function envFilesOf(service: unknown): EnvFile[] {
-  return [isJsonObject(service) ? service['env_file'] : []].flat().flatMap((item: unknown) => {
+  return envFileItemsOf(service).flatMap((item) => {
     const { path, format } = isJsonObject(item) ? item : { path: item, format: undefined };
     return typeof path === 'string' ? { path, isRaw: format === 'raw' } : [];
   });
+}
+
+export function envFileItemsOf(service: unknown): unknown[] {
+  return [isJsonObject(service) ? (service['env_file'] ?? []) : []].flat();
+}
+
+export function writtenServices(written: unknown): Readonly<Record<string, unknown>> {
+  return isJsonObject(written) && isJsonObject(written['services']) ? written['services'] : {};
 }
 
 function assignmentsIn(path: string): Assignment[] {

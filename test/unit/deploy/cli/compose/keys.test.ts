@@ -67,11 +67,7 @@ test('keys: the table has every key of the specification, at every depth', (t) =
 });
 
 /** Keys of a later specification than the one in test/data. */
-const NEWER_KEYS = [
-  'services.*.build.no_cache_filter',
-  'services.*.umask',
-  'services.*.networks.*.use_service_name_alias',
-];
+const NEWER_KEYS = ['jobs', 'services.*.umask', 'services.*.networks.*.use_service_name_alias'];
 
 test('keys: the table has only keys of the specification, each once', (t) => {
   const paths = TABLE.map(({ path }) => path);

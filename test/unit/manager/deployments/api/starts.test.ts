@@ -49,6 +49,21 @@ async function exit(lab: StackLab): Promise<void> {
   await lab.settle();
 }
 
+test("a pre_start hook gets the anonymous volumes of its service, and those of the service's image", async (t) => {
+  await using lab = await openLab(['/data']);
+  const { Services } = db(
+    1,
+    { Mounts: [{ Type: 'volume', Target: '/cache' }] },
+    { Labels: { 'shoal.hook.pre-start': 'a' } },
+  );
+  const request = { Services: [service('db-pre-start-1', { Mode: { ReplicatedJob: {} } }), ...Services] };
+  t.notRegex((await lab.plan(request)).Warnings?.join() ?? '', /new volume/);
+  await lab.deploy(request);
+  const hook = lab.view.services.byName('shop_db-pre-start-1');
+  t.is(sources(lab).length, 2);
+  t.deepEqual(hook?.spec.task.container.mounts, stored(lab).spec.task.container.mounts);
+});
+
 test('the volume of an image and an anonymous one become followed volumes of each slot', async (t) => {
   await using lab = await openLab(['/var/lib/data/', 'cache']);
   const request = db(
