@@ -77,8 +77,3 @@ export function withPrerequisites(view: StoreView, services: readonly Service[])
   }
   return all;
 }
-
-/** Whether a failure repeats a task that is meant to run once. */
-export function repeatsUnasked(_view: StoreView, service: Service): boolean {
-  return settingsOf(service.spec).runsOnce;
-}

@@ -19,7 +19,6 @@ import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
 import { admissionWarnings } from '../../orchestrator/policy/admission.ts';
 import { answersToName, isRevoked } from '../../orchestrator/secret-versions.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
-import { repeatsUnasked } from '../../orchestrator/steps.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/group.ts';
 import { settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
@@ -41,7 +40,8 @@ import { backupsOf, dataNotices, fileWriteNotes } from './data-plan.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { clashWarnings } from './name-clashes.ts';
-import { createdServicesOf, type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
+import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
+import { restartNotices, rolesOf } from './roles.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
 import { stopNotes, stopProblems, stoppedFieldOf } from './stops.ts';
 import { roomWarningsOf } from './task-warnings.ts';
@@ -88,6 +88,7 @@ export async function planStack(
     ],
     Fields,
     ...(NewContainers.length > 0 && { NewContainers }),
+    ...rolesOf(outline),
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...backupsOf(before, outline, isIdle),
     ...(Routes.length > 0 && { Routes }),
@@ -96,10 +97,10 @@ export async function planStack(
     ...noticeFields([
       ...warnings,
       ...dataNotices(before, outline, isIdle),
+      ...restartNotices(outline),
       ...(effects.Problems.length > 0 ? [] : roomWarningsOf(copy.view(), outline.deployment)).map(asWarning),
       ...[...warningsOf(before, outline, nowMs), ...clashWarnings(before, outline), ...broken].map(asWarning),
       ...[
-        ...repeatNotes(copy.view(), outline),
         ...unwritten,
         ...stopNotes(before, outline),
         ...waitsOf(before, outline),
@@ -250,16 +251,6 @@ function warningsOf(view: StoreView, { writes }: Outline, nowMs: number): string
     ...certificateWarnings(view, spec, nowMs),
     ...admissionWarnings(view, id, spec),
   ]);
-}
-
-function repeatNotes(after: StoreView, outline: Outline): string[] {
-  const names = createdServicesOf(after, outline)
-    .filter((service) => repeatsUnasked(after, service))
-    .map(({ spec }) => shortName(outline.deployment.stack, spec.name));
-  if (names.length === 0) return [];
-  return [
-    `restarted after a failure, unlike with Compose: ${names.join(', ')}. For a step that must not run twice, write restart: "no"`,
-  ];
 }
 
 function waitsOf(view: StoreView, { deployment, down }: Outline): string[] {

@@ -114,12 +114,7 @@ test('takeover: no task of docker stack deploy is replaced, and no job runs agai
   t.like(plan, { Problems: [], Jobs: [], Objects: [], Dangers: [] });
   t.deepEqual(
     new Set(Object.values(plan.Fields).flatMap((fields) => fields.map(({ Field }) => Field))),
-    new Set([
-      'Labels.shoal.names',
-      'Labels.shoal.run-once',
-      'Labels.shoal.volume.shared',
-      'Labels.shoal.health.replace-after',
-    ]),
+    new Set(['Labels.shoal.by-role', 'Labels.shoal.names', 'Labels.shoal.health.replace-after']),
   );
   await lab.deploy(stack);
   t.deepEqual(taskIds(), before);
