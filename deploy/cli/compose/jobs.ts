@@ -68,8 +68,12 @@ function jobOf({ triggers = {}, ...job }: ComposeJob, { refuse, warn }: Report):
       `expected one, found ${missed_fires}: Shoal makes up for missed runs with one run`,
     );
   if (manual === false) warn('triggers.manual', 'has no effect: a deployer can run every job by hand');
-  const { schedule, timeZone } = SERVICE_SETTINGS;
-  const labels = { [schedule.label]: cron, ...(timezone && { [timeZone.label]: timezone }) };
+  const { lifecycle, schedule, timeZone } = SERVICE_SETTINGS;
+  const labels = {
+    [lifecycle.label]: 'compose',
+    [schedule.label]: cron,
+    ...(timezone && { [timeZone.label]: timezone }),
+  };
   return { ...job, restart: 'no', deploy: { ...AS_JOB, labels } };
 }
 

@@ -128,7 +128,10 @@ test('jobs: one with a schedule becomes a cron job, and one without never starts
     labels: { 'shoal.schedule': '0 3 * * *', 'shoal.schedule.time-zone': 'Europe/Berlin' },
     task: { restart: { condition: 'none' } },
   });
-  t.like(spec('seed'), { mode: { kind: 'replicated-job' }, labels: { 'shoal.schedule': 'never' } });
+  t.like(spec('seed'), {
+    mode: { kind: 'replicated-job' },
+    labels: { 'shoal.schedule': 'never', 'shoal.lifecycle': 'compose' },
+  });
 });
 
 test('jobs: what Shoal cannot do is refused by its key', (t) => {
