@@ -20,7 +20,7 @@ import { type Content, FOLDER, type Version } from './merge.ts';
 /** Beside `files` in the volume, where tasks do not see it. So it moves, and is backed up, with the data. */
 const RECORD = 'deployed.json';
 /** Above the record of the most files that a client sends, with paths of 200 bytes. */
-const RECORD_BYTES_MAX = 384 * 1024 * 1024;
+const RECORD_BYTES_MAX = 500 * 1024 * 1024;
 
 /** What deployments have written to a volume. Paths start at its top, and are in latin1 form (../../image/tar/entry.ts). */
 export interface FillRecord {
@@ -33,6 +33,10 @@ export interface FillRecord {
   readonly found: Set<string>;
   /** The paths that a task had written just as the project then sent them, with the contents that the task had replaced. */
   readonly adopted: Map<string, readonly Content[]>;
+  /** By mounted path and image id: the number of the last merge with which a deployment applied it. */
+  readonly applied: Map<string, number>;
+  /** The paths that a merge after the first has created, with its number. */
+  readonly added: Map<string, number>;
   /** By mounted path: the id of the image that was applied there without a conflict. */
   readonly images: Map<string, string>;
 }
@@ -80,10 +84,12 @@ export function readRecord(volume: string): FillRecord {
     left = [],
     found = [],
     adopted = [],
+    applied = [],
+    added = [],
   } = readObject(join(volume, RECORD)) ?? { written: [], images: [] };
   const hasMaps =
     Array.isArray(written) && Array.isArray(images) && Array.isArray(left) && Array.isArray(adopted);
-  if (hasMaps && isNames(tracked) && isNames(found))
+  if (hasMaps && Array.isArray(applied) && Array.isArray(added) && isNames(tracked) && isNames(found))
     return {
       written: new Map(written),
       images: new Map(images),
@@ -91,6 +97,8 @@ export function readRecord(volume: string): FillRecord {
       left: new Map(left),
       found: new Set(found),
       adopted: new Map(adopted),
+      applied: new Map(applied),
+      added: new Map(added),
     };
   throw refused(
     `${join(volume, RECORD)} is damaged: delete it. Files that differ from the project's then count as written by tasks`,

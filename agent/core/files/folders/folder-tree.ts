@@ -1,23 +1,7 @@
 import { createHash } from 'node:crypto';
-import {
-  closeSync,
-  constants,
-  fchmodSync,
-  ftruncateSync,
-  futimesSync,
-  lchownSync,
-  lstatSync,
-  mkdirSync,
-  openSync,
-  readlinkSync,
-  renameSync,
-  rmdirSync,
-  type Stats,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { lchownSync, mkdirSync, readlinkSync, renameSync, rmdirSync, type Stats, unlinkSync } from 'node:fs';
 import { posix } from 'node:path';
-import { nameOf, pathOf } from '#proto/image/tar-entry.ts';
+import { pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
 import type { FolderOwner } from '#proto/types/settings/folder-table.ts';
 import { lstatIfExists, setMode } from '../../image/tree/attributes.ts';
@@ -95,18 +79,13 @@ export class FolderTree implements Disposable {
     return this.makeFolder(posix.dirname(name)) && (this.at(name, move) ?? false);
   }
 
-  /**
-   * Copies a file over the one with the name, which keeps its inode. Returns false unless both are plain files, or if the old one
-   * is a program that runs.
-   */
-  overwrite(name: string, file: string): boolean {
-    const source = lstatSync(file);
-    const copy = (path: string, stats: Stats | undefined): boolean => {
-      if (!stats?.isFile()) return false;
-      using target = Handle.openUnfollowed(pathOf(path));
-      return target.stat().isFile() && copyInto(target.path, file, source);
-    };
-    return source.isFile() && (this.at(name, copy) ?? false);
+  /** Calls `use` with a path that keeps referring to the plain file with the name; undefined if there is none. */
+  withFile<T>(name: string, use: (path: string) => T): T | undefined {
+    return this.at(name, (path, stats) => {
+      if (!stats?.isFile()) return undefined;
+      using file = Handle.openUnfollowed(pathOf(path));
+      return file.stat().isFile() ? use(file.path) : undefined;
+    });
   }
 
   /** Removes a file, or a folder that is empty. */
@@ -133,25 +112,4 @@ export function setOwner(path: string, { uid, gid, mode }: FolderOwner): void {
 
 function isSameOwner(stats: Stats, { uid, gid, mode }: FolderOwner): boolean {
   return stats.uid === uid && stats.gid === gid && (stats.mode & 0o7777) === mode;
-}
-
-/** Cuts the file last, so that a full disk cannot leave it empty. */
-function copyInto(path: string, file: string, { size, mode, mtime }: Stats): boolean {
-  let fd: number;
-  try {
-    fd = openSync(path, constants.O_WRONLY);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ETXTBSY') return false;
-    throw error;
-  }
-  try {
-    for (const piece of contentOf({ entry: { ...EMPTY_FILE_ENTRY, size }, path: nameOf(file) }))
-      writeFileSync(fd, piece);
-    ftruncateSync(fd, size);
-    fchmodSync(fd, mode & 0o777);
-    futimesSync(fd, mtime, mtime);
-    return true;
-  } finally {
-    closeSync(fd);
-  }
 }

@@ -22,6 +22,7 @@ import type { OciUser } from '../../oci/types.ts';
 import type { JobContext } from '../helpers/container-view.ts';
 import { type FillRecord, readManifest, readRecord, writeRecord } from './fill-record.ts';
 import { FolderTree, setOwner } from './folder-tree.ts';
+import { overwrite, undoOverwrite } from './in-place.ts';
 import { type Action, actionFor, FOLDER, type Version } from './merge.ts';
 import { canWrite, maybeClaim, ownerOfNew } from './owners.ts';
 
@@ -34,6 +35,8 @@ export interface SyncArgs {
   readonly image?: { readonly id: string; readonly root: string } | undefined;
   /** Also applies the image that this path has had last: the mount of a path above or below it may have written other files since. */
   readonly isForced?: boolean;
+  /** A rollback returns to the image, so the files that deployments have added since are deleted, whether Git tracked them or not. */
+  readonly isRestored?: boolean;
   /** Running containers use the volume. */
   readonly isInUse?: boolean;
   readonly owner?: FolderOwner | undefined;
@@ -67,11 +70,12 @@ const INCOMING = 'incoming';
  * files, or becomes an empty folder if the project has none.
  */
 export function syncFolder(
-  { volume, image, owner, writer, isForced, isInUse = false, ...args }: SyncArgs,
+  { volume, image, owner, writer, isForced, isRestored = false, isInUse = false, ...args }: SyncArgs,
   { progress }: JobContext,
 ): SyncResult {
   const subpath = nameOf(args.subpath);
   using tree = new FolderTree(volume, progress);
+  undoOverwrite(tree, volume);
   const record = readRecord(volume);
   const mounted = tree.at(subpath, (_, stats) => stats);
   const isMissing = mounted === undefined;
@@ -81,7 +85,10 @@ export function syncFolder(
   const ownerOf = (stats: Stats): FolderOwner => ownerOfNew(stats, { mounted, sent, writer });
   const { conflicts = [], left = [] } =
     image && source
-      ? merge({ volume, subpath, tree, source, record, progress, ownerOf, isInUse, isMissing }, image)
+      ? merge(
+          { volume, subpath, tree, source, record, progress, ownerOf, isInUse, isMissing, isRestored },
+          image,
+        )
       : {};
   if (tree.at(subpath, (_, stats) => stats) === undefined) tree.makeFolder(subpath);
   if (owner !== undefined) tree.maybeSetOwner(subpath, owner);
@@ -104,6 +111,7 @@ interface Merging extends Pick<JobContext, 'progress'> {
   readonly record: FillRecord;
   readonly ownerOf: (sent: Stats) => FolderOwner;
   readonly isInUse: boolean;
+  readonly isRestored: boolean;
   /** The volume lacks the mounted path, and with it all that deployments have written there. */
   readonly isMissing: boolean;
 }
@@ -118,8 +126,10 @@ interface Change {
 function merge(merging: Merging, image: NonNullable<SyncArgs['image']>): Merged {
   const { volume, subpath, record } = merging;
   const [versions, manifest] = [versionsOf(merging, image.root), readManifest(image.root)];
-  const changes = changesOf(merging, versions, manifest);
-  for (const change of changes) noteOrigin(merging, change);
+  const { serial, restoredSerial } = noteApplied(merging, image.id);
+  const isNewer = (name: string): boolean => (record.added.get(name) ?? 0) > restoredSerial;
+  const changes = changesOf(merging, versions, manifest, isNewer);
+  for (const change of changes) noteOrigin(merging, change, serial);
   for (const name of versions.keys()) record.tracked.delete(name);
   for (const name of manifest.tracked)
     if (!record.found.has(subpath + name)) record.tracked.add(subpath + name);
@@ -144,16 +154,41 @@ function merge(merging: Merging, image: NonNullable<SyncArgs['image']>): Merged 
   }
 }
 
+/** Far more than the deployments to which a stack can roll back. */
+const APPLIED_MAX = 1_000;
+
+/** Numbers this merge. Also returns the number that the image had before, if a rollback restores it; else infinity. */
+function noteApplied(
+  { subpath, record: { applied, images }, isRestored }: Merging,
+  imageId: string,
+): Record<'serial' | 'restoredSerial', number> {
+  const [key, present] = [`${subpath} ${imageId}`, images.get(subpath)];
+  const last = Math.max(0, ...applied.values(), ...(present === undefined ? [] : [1]));
+  // A record of 0.6.0 has no numbers.
+  if (present !== undefined) applied.getOrInsert(`${subpath} ${present}`, last);
+  const restoredSerial = isRestored ? applied.get(key) : undefined;
+  applied.delete(key);
+  applied.set(key, restoredSerial ?? last + 1);
+  for (const old of [...applied.keys()].slice(0, -APPLIED_MAX)) applied.delete(old);
+  return { serial: last + 1, restoredSerial: restoredSerial ?? Number.POSITIVE_INFINITY };
+}
+
 function writtenAt({ written, left }: FillRecord, name: string): readonly Version[] {
   return written.get(name) ?? left.get(name) ?? [];
 }
 
 /** Records what the volume had before the project sent it, so that a rollback leaves it there. */
-function noteOrigin({ subpath, tree, record }: Merging, { name, wanted, action }: Change): void {
+function noteOrigin(
+  { subpath, tree, record }: Merging,
+  { name, wanted, action }: Change,
+  serial: number,
+): void {
   if (wanted === undefined || action === 'conflict') return;
   // The data that a new volume starts with brings all folders of the project.
   if (wanted[0] === FOLDER && !record.written.has(subpath)) return;
   const exists = tree.at(name, (_, stats) => stats) !== undefined;
+  // No rollback goes behind the first version.
+  if (!exists && serial > 1) record.added.set(name, serial);
   if (!exists) record.found.delete(name);
   else if (!record.written.has(name)) record.found.add(name);
   const earlier = writtenAt(record, name).map(([content]) => content);
@@ -196,6 +231,7 @@ function changesOf(
   { subpath, tree, record, isMissing }: Merging,
   versions: ReadonlyMap<string, Version>,
   manifest: FolderManifest,
+  isNewer: (name: string) => boolean,
 ): Change[] {
   const deletes = deletionRuleOf(manifest);
   const gone = [...new Set([...record.written.keys(), ...record.left.keys()])].filter(
@@ -206,7 +242,7 @@ function changesOf(
       wanted: versions.get(name),
       written: isMissing || undoesTask(record, name, versions.get(name)) ? [] : writtenAt(record, name),
       wasLeft: record.left.has(name) && !record.written.has(name),
-      mayDelete: () => deletes(name.slice(subpath.length), record.tracked.has(name)),
+      mayDelete: () => isNewer(name) || deletes(name.slice(subpath.length), record.tracked.has(name)),
       current: () => tree.content(name),
     };
     return { name, wanted: facts.wanted, action: actionFor(facts) };
@@ -273,7 +309,8 @@ function note(record: FillRecord, { name, wanted, action }: Change): void {
   else record.left.delete(name);
   if (wanted !== undefined) record.written.set(name, [wanted]);
   else for (const names of [record.written, record.tracked, record.found]) names.delete(name);
-  if (writtenAt(record, name).length === 0) record.adopted.delete(name);
+  if (writtenAt(record, name).length === 0)
+    for (const names of [record.adopted, record.added]) names.delete(name);
 }
 
 /** A task that mounts a single file would go on with the old one after a rename, and its writes would be lost. */
@@ -293,12 +330,13 @@ function isUntouched({ tree, record }: Merging, name: string): boolean {
 }
 
 function write(merging: Merging, { name, wanted }: Change, file: string): boolean {
-  const { tree, source } = merging;
+  const { tree, source, volume } = merging;
   const isFolder = wanted?.[0] === FOLDER;
   if (wanted?.[0] === 'other' || !isUntouched(merging, name)) return false;
   const hasOtherKind = tree.at(name, (_, stats) => stats !== undefined && stats.isDirectory() !== isFolder);
   if (hasOtherKind) tree.remove(name);
-  if (!isFolder) return (mayBeMounted(merging, name) && tree.overwrite(name, file)) || tree.put(name, file);
+  if (!isFolder)
+    return (mayBeMounted(merging, name) && overwrite(tree, volume, name, file)) || tree.put(name, file);
   return tree.makeFolder(
     name,
     source.at(inImage(merging, name), (_, stats) => stats && merging.ownerOf(stats)),

@@ -45,9 +45,12 @@ class Volume {
     return { said, root, isForced, ...this.apply(root) };
   }
 
-  apply(root: string, subpath = 'files'): SyncResult {
+  apply(root: string, subpath = 'files', isRestored = false): SyncResult {
     const context: Pick<JobContext, 'progress'> = { progress: () => undefined };
-    return syncFolder({ volume: this.path, subpath, image: { id: root, root } }, context as JobContext);
+    return syncFolder(
+      { volume: this.path, subpath, image: { id: root, root }, isRestored },
+      context as JobContext,
+    );
   }
 
   get names(): string {
@@ -67,7 +70,7 @@ test('removed files: those of a folder without Git stay after a deployment from 
   t.is(volume.names, 'a b keep');
 });
 
-test('removed files: a deployment and a rollback delete only what Git tracked', async (t) => {
+test('removed files: a deployment deletes only what Git tracked, also if it returns to earlier files', async (t) => {
   const volume = new Volume(t);
   const first = await volume.deploy(committed(t, { ...KEEP, 'up/old/a': '' }));
   const second = committed(t, { ...KEEP, 'up/new': '' });
@@ -76,6 +79,30 @@ test('removed files: a deployment and a rollback delete only what Git tracked', 
   t.is(volume.names, 'keep new photo');
   t.deepEqual(volume.apply(first.root).left.first, ['/photo']);
   t.is(volume.names, 'keep old old/a photo');
+});
+
+test('rollback: deletes all that later deployments have added, and nothing that was there or that a task has written', async (t) => {
+  const volume = new Volume(t);
+  await volume.deploy(checkout(t, { ...KEEP, 'up/left': '' }));
+  const { root } = await volume.deploy(checkout(t, KEEP));
+  writeFileSync(join(volume.path, 'files/photo'), '');
+  await volume.deploy(checkout(t, { ...KEEP, 'up/photo': '', 'up/edited': '', 'up/conf.d/bad': '' }));
+  await volume.deploy(checkout(t, { ...KEEP, 'up/edited': '', 'up/new': '' }));
+  writeFileSync(join(volume.path, 'files/edited'), 'by a task');
+  t.is(volume.names, 'conf.d conf.d/bad edited keep left new photo');
+  volume.apply(root, 'files', true);
+  t.is(volume.names, 'edited keep left photo');
+});
+
+test('rollback: deletes what was added to the version that a record of 0.6.0 names', async (t) => {
+  const volume = new Volume(t);
+  const { root } = await volume.deploy(checkout(t, KEEP));
+  const path = join(volume.path, 'deployed.json');
+  const { applied: _applied, added: _added, ...record } = JSON.parse(readFileSync(path, 'utf8'));
+  writeFileSync(path, JSON.stringify(record));
+  await volume.deploy(checkout(t, { ...KEEP, 'up/new': '' }));
+  volume.apply(root, 'files', true);
+  t.is(volume.names, 'keep');
 });
 
 test('rollback: a folder that another mount uses stays in place, although the earlier version lacks it', async (t) => {
