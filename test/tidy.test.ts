@@ -82,7 +82,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/allocator': rules(),
   'manager/ca': { packages: X509 },
   'manager/control/certificates': { packages: X509 },
-  'manager/dispatcher/plan': rules('proto/gen'),
+  'manager/dispatcher/plan': rules('proto/gen', 'manager/migrations'),
   'manager/ingress/certificates': { packages: ['acme-client', ...X509] },
   'manager/ingress/dns/providers': { packages: ['dns-packet'] },
   'manager/access/login': { packages: X509 },

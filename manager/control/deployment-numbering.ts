@@ -3,6 +3,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { servicesOfStack, stackOf } from '../orchestrator/stacks.ts';
+import { directoryChanges, volumeExpectations } from '../orchestrator/volumes/directories.ts';
 import type { Change, Update } from '../store/changes.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { nextDeploymentNumber } from './revisions.ts';
@@ -68,8 +69,11 @@ export class DeploymentNumbering {
     // A job that runs again with the same spec gets a new revision, which stands for the old one.
     const isSame = present !== undefined && sameValue(present.spec, spec);
     const number = isSame ? view.revision(id, present.specVersion)?.deployment : (run?.number ?? next);
-    const changes = [...update.changes, ...this.#correction(id, number, update.changes)];
-    const version = await this.#store.update({ ...update, changes });
+    // The request is a deployment, so it also sets the version of the directories whose files it changes.
+    const ofFiles = present ? directoryChanges(view, present.spec, spec) : [];
+    const changes = [...update.changes, ...this.#correction(id, number, update.changes), ...ofFiles];
+    const expects = [...(update.expects ?? []), ...volumeExpectations(view, ofFiles)];
+    const version = await this.#store.update({ ...update, expects, changes });
     this.#runs.delete(stack);
     if (!isAlone && (run !== undefined || !isScaling))
       this.#record(stack, new Set(run?.written).add(spec.name), isSame ? run?.number : number);

@@ -7,8 +7,8 @@ import { removeExpiredCredentials } from '../access/login/expiry.ts';
 import type { Consensus, Leadership, Membership } from '../consensus/consensus.ts';
 import { RECONCILE_OPTS } from '../deployments/controllers.ts';
 import { ImageFetches } from '../deployments/images/fetches.ts';
-import { FileWrites } from '../deployments/images/file-writes.ts';
 import { ImageKeeper } from '../deployments/images/keeper.ts';
+import { NodeCalls, shownCause } from '../deployments/images/node-calls.ts';
 import { deploymentResultRecorder } from '../deployments/results-metric.ts';
 import type { RunningDispatcher } from '../dispatcher/open.ts';
 import { keepCertificates } from '../ingress/certificates/keeper.ts';
@@ -30,6 +30,7 @@ import { keepAlerts } from '../observe/alerts/keeper.ts';
 import { LogBroker } from '../observe/logs/broker.ts';
 import { FailureLogs } from '../observe/logs/failure-logs.ts';
 import type { ReplicatedStore } from '../store/store.ts';
+import { FileWrites } from '../volumes/file-writes.ts';
 
 export interface LeaderDutyModules {
   readonly store: ReplicatedStore;
@@ -83,7 +84,8 @@ function dutiesOfTerm(
   const { dialer } = modules;
   const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
   const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
-  const fileWrites = dialer ? [new FileWrites({ ...modules, store, dialer })] : [];
+  const calls = dialer && new NodeCalls({ store, dialer });
+  const fileWrites = calls ? [new FileWrites({ ...modules, store, calls, shownCause })] : [];
   const logs = dialer && new LogBroker({ ...modules, store, dialer });
   const failureLogs = logs ? [new FailureLogs({ ...modules, store, logs })] : [];
   const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {

@@ -33,8 +33,8 @@ export interface Observations {
    * If the whole field is absent, no images are fetched ahead, and the stage ends at once.
    */
   readonly imageFetches?: Pick<ReadonlyMap<DeploymentId, ImageFetch>, 'get'>;
-  /** How the writes of deployments with `writesFiles` have ended; no entry until then. If the field is absent, none are awaited. */
-  readonly fileWrites?: Pick<ReadonlyMap<DeploymentId, { readonly error?: string }>, 'get'>;
+  /** By volume: why nodes keep failing to write its pending files. If the field is absent, no writes are awaited. */
+  readonly fileWrites?: Pick<ReadonlyMap<string, string>, 'get'>;
   /** The last log lines of the tasks whose failure has ended a deployment. If the field is absent, none are awaited. */
   readonly failureLogs?: Pick<ReadonlyMap<TaskId, readonly string[]>, 'get'>;
 }

@@ -263,7 +263,6 @@ function hashed(table: TableName, row: object): object {
       isDeferred: undefined,
       isCutShort: undefined,
       wasStopped: undefined,
-      holdsFiles: undefined,
     }));
     const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };
     return { ...row, status: { ...status, changed, movedPorts: undefined, ...ofFiles } };

@@ -77,6 +77,9 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     Users: userViews(view, volume),
     Labels: labels,
     Settings: settingLabelsOf(view, volume),
+    ...(volume.files && {
+      Files: Object.fromEntries(volume.files.map((each) => [each.subpath, each.image])),
+    }),
     ...(operation && { Operation: { ...operationView(view, operation), ...(waits && { Waits: waits }) } }),
     Outcomes: majorOutcomesOf(volume).map((outcome) => outcomeView(view, outcome)),
     ...(lastBackup && { LastBackup: backupView(lastBackup) }),

@@ -51,6 +51,8 @@ export interface VolumeView {
   readonly Labels: Readonly<Record<string, string>>;
   /** The `shoal.*` labels that apply, with those of the swarm as defaults. */
   readonly Settings: Readonly<Record<string, string>>;
+  /** For a directory of a project: the image with the version of its files, by the mounted subpath. */
+  readonly Files?: Readonly<Record<string, string>>;
   /** This and `Outcomes` leave out the renewal of the standby copy. */
   readonly Operation?: OperationView;
   /** The last operation of each kind that has ended, the oldest first. */

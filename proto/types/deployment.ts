@@ -107,7 +107,7 @@ export interface DeploymentStatus {
    * deployment has ended.
    */
   readonly movedPorts?: readonly string[];
-  /** It waits for nodes to write the files of the project's directories. Stays after its end only if they could not. */
+  /** Only in state that 0.6.0 has stored: nodes have yet to write the project's files. A migration moves it to the volumes. */
   readonly writesFiles?: boolean;
   /** The versions that the stack's directories have since its last step, in the order of `Volume.files`. */
   readonly files?: readonly DirectoryVersion[];
@@ -141,10 +141,8 @@ export interface ChangedService {
   readonly hasRun?: boolean;
   /** The service keeps its new spec on purpose, for the sake of data. Implies `isLeft`, which release 0.5.0 obeys. */
   readonly isKept?: boolean;
-  /** The service gets its old spec when its tasks have finished their work on data, or after its peers or a holder of its files. */
+  /** The service gets its old spec when its tasks have finished their work on data, or after its peers or the readers of its directories. */
   readonly isDeferred?: boolean;
-  /** Its tasks finish their work on data with the new files of a directory, so that no task gets the earlier ones yet. */
-  readonly holdsFiles?: boolean;
   /** A task was stopped that may not have finished its work on data. */
   readonly isCutShort?: boolean;
   /** The service was stopped before the deployment. A rollback stops it again. */

@@ -112,8 +112,7 @@ export class ContainerController implements TaskController {
         images.ensure(source, authForMounted(source, container), signal, undefined, explain),
       );
     for (const source of mountedImages(containerOf(this.#context).request)) await ensure(source);
-    const { newerFiles } = this.#context.task;
-    if (container.mounts) this.#folderWarnings = await folders.fill(container, ensure, newerFiles);
+    if (container.mounts) this.#folderWarnings = await folders.fill(container, ensure, this.#context.task);
     const joined = await awaitJoined(this.#context, this.#modules, signal, explain);
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {

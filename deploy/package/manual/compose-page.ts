@@ -84,22 +84,17 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
 
 - **Data is copied once**, when the volume is new. Data means database files and files that Git ignores. The plan shows the size.
   Stop a local database before you deploy. Read-only mounts are sent whole. A preview gets no data, and [only files that Git tracks](../guides/previews.md#files).
-- **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added or changed
-  since the last deployment. A rollback writes the earlier versions.
-- **Services that share a directory see its new files at once**, when the first of them starts a new task, or else when the deployment ends.
-  This includes services that \`--only\` leaves out, on all nodes, and commands of \`shoal run\` that are in progress.
-  Neither a restart of such a service nor a deployment of it with its older files brings those back. The plan warns of the latter.
-- **A failed deployment restores the files that the directory had before it**, also those of an earlier \`--only\`. So does \`shoal rollback\` for its target.
-  Services that the deployment has not changed keep running meanwhile. If a node cannot write the files, Shoal tries for a minute, and then fails with
-  the cause. The next deployment or rollback tries again.
-- **A running migration keeps its files.** If another service fails, the services that share the directory roll back only when the migration
-  [has finished](../concepts/lifecycle.md#steps). To end that wait, and the migration, run \`shoal stack abort\`.
-  There are [exceptions](../limits.md#deployments-and-rollbacks).
-- **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
+- **The project's other files change as whole versions.** A directory has the version of the last deployment that mounts it, also with \`--only\`.
+  It changes when the first service that mounts it is updated. A rollback restores the earlier version, and so does a failed deployment.
+- **Steps and jobs finish first.** Before the files change, Shoal waits for the running [steps](../concepts/lifecycle.md#steps) and cron jobs that mount
+  the directory, for up to their \`shoal.update.deadline\`. Then it changes the files, and then the services. After a failure, \`shoal stack abort\` ends the wait.
+- **All tasks see the same version, and none is restarted for it**, as with a bind mount. This includes services that the deployment does not change,
+  which the plan names, and \`shoal run\`. If such a service keeps files in memory, run \`shoal restart\`.
+- **If a node cannot write the files** for a minute, the deployment fails with the cause. The node gets the directory's version as soon as it can.
+- **A deployment deletes only the project's files**: those that Git tracked when they were sent, also in submodules, and those under
   \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
-  So a project without Git should mount its settings with \`:ro\` or \`x-shoal-path: files\`.
+  A rollback deletes all files that later deployments have added.
 - **A file that the application created stays, even if you commit it later.** Neither a rollback nor \`git rm\` removes it, so delete it in the container.
-  Likewise, a task's edit survives a rollback to the version that the task edited. This holds even if you have committed the edit since.
 - **An incomplete checkout deletes nothing**: a directory that is missing or empty, as in CI, a submodule that is not checked out, or a sparse checkout.
   A file that Git has begun to ignore stays, too, if the deploying checkout still has it.
 - **Git must work** if the directory is in a checkout. If Git is missing or fails, the deployment is refused, unless the mount has \`x-shoal-path\`.

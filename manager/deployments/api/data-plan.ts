@@ -1,14 +1,18 @@
 import type { StackPlanView } from '#proto/api/stacks.ts';
 import { asNote, asWarning, type StackWarning } from '#proto/text/deployment-problems.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import type { Mount } from '#proto/types/specs.ts';
+import type { Service } from '#proto/types/objects.ts';
 import { lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
+import { leavingServices } from '../../orchestrator/stacks.ts';
+import {
+  directoriesToWrite,
+  directoryNameOf,
+  usersOfVolume,
+} from '../../orchestrator/volumes/directories.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { volumesToBackUp } from '../plan/backups.ts';
-import { overwrittenMountsOf, unwrittenMountsOf } from '../plan/stale-files.ts';
 import type { Outline } from './outline.ts';
 
 /* What a plan says about backups, and about jobs that run because their data has gone back. */
@@ -35,14 +39,16 @@ export function dataNotices(
   });
 }
 
-/** Returns the writes to directories of the project that no change of a service shows. */
+/** Returns a note for each directory that changes without a change of all services that mount it. */
 export function fileWriteNotes(view: StoreView, prepared: PreparedStack): string[] {
-  const note = (mounts: readonly Mount[], reason: string): string[] =>
-    mounts.map(
-      ({ volume }) => `the files of ${volumeSettingsOf(volume).folder} are written again, because ${reason}`,
-    );
-  return [
-    ...note(unwrittenMountsOf(view, prepared), 'an earlier deployment could not restore them'),
-    ...note(overwrittenMountsOf(view, prepared), 'a later service has brought others'),
-  ];
+  const leaving = leavingServices(view, prepared);
+  const isReplaced = (user: Service): boolean =>
+    leaving.includes(user) ||
+    prepared.spec.services.some((spec) => spec.name === user.spec.name && changesTasks(user, spec));
+  return directoriesToWrite(view, prepared).flatMap((volume) => {
+    const users = usersOfVolume(view, volume).filter((user) => !user.pendingDelete && !isReplaced(user));
+    const names = users.map(({ spec }) => spec.name).sort();
+    const note = `the files of ${directoryNameOf(volume)} also change for ${names.join(', ')}, without a restart`;
+    return names.length > 0 ? note : [];
+  });
 }

@@ -23,7 +23,6 @@ import { withBackups } from './backups.ts';
 import { prepareExpiry } from './expiry.ts';
 import { withFirstStartSpared } from './lifecycle.ts';
 import { prepareNetworks } from './networks.ts';
-import { warnOfNewerFiles } from './newer-files.ts';
 import { asPreview } from './preview.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import { withOrderByRoom } from './reservations.ts';
@@ -73,7 +72,6 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
   warnOfJoiners(draft, services);
-  warnOfNewerFiles(draft, services, staying);
   checkPorts(draft, request.services, staying);
   checkNodePorts(draft, request);
   checkAddresses(draft, services, staying);

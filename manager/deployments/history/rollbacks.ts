@@ -12,6 +12,7 @@ import { checkClusterState, type ServicesModules } from '../../control/services.
 import { idsNamedByLabels } from '../../orchestrator/routes/files.ts';
 import { isRevoked, secretAndConfigIdsOf, versionOf } from '../../orchestrator/secret-versions.ts';
 import { leavingServices, servicesOfStack, stackOf } from '../../orchestrator/stacks.ts';
+import { directoriesToWrite, volumeExpectations } from '../../orchestrator/volumes/directories.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
@@ -22,7 +23,6 @@ import { keptLabelText, withLabelsSetByHand } from '../control/set-by-hand.ts';
 import { portReleases } from '../plan/conflicts.ts';
 import { changesToBegin } from '../plan/controller.ts';
 import { writesServices } from '../plan/members.ts';
-import { restoresFiles } from '../plan/stale-files.ts';
 import type { HistoryEntry } from './history.ts';
 import { withNewestLogins } from './logins.ts';
 import { releaseSpecsOf, rotatedVersionOf } from './release.ts';
@@ -116,7 +116,11 @@ export class StackRollbacks {
     const draft = store.draft();
     draft.apply(...prepared.changes, put);
     const writes = changesToBegin(draft, stack, clock.wallMs());
-    const expects = [...prepared.expects, ...expectationsOf(view, stack)];
+    const expects = [
+      ...prepared.expects,
+      ...expectationsOf(view, stack),
+      ...volumeExpectations(view, writes),
+    ];
     await store.update({ expects, changes: [...prepared.changes, put, ...writes] });
     return { restores, warnings, deployment: put.deployment.number, services: writtenServices(writes) };
   }
@@ -245,7 +249,7 @@ function runsAlready(view: StoreView, prepared: PreparedStack): boolean {
   const { stack, spec, changes } = prepared;
   const pending = [...changes, ...leavingServices(view, prepared), ...view.deployments.unfinishedOf(stack)];
   if (pending.length > 0 || writesServices(view, spec)) return false;
-  return !restoresRouteFiles(view, spec) && !restoresFiles(view, prepared);
+  return !restoresRouteFiles(view, spec) && directoriesToWrite(view, prepared).length === 0;
 }
 
 /** Routes find their secrets and configs by name, so other versions of these change no spec. */

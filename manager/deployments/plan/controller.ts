@@ -12,9 +12,9 @@ import { keptDeployments, servicesOfStack, stackOf } from '../../orchestrator/st
 import type { Change } from '../../store/changes.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
 import { awaitBackups } from './backups.ts';
+import { withDirectories } from './directories.ts';
 import { restore } from './going-back.ts';
 import { awaitImages, awaitRemoval, begin, update } from './going-forward.ts';
-import { withFileHolders } from './held-files.ts';
 import { awaitOldVersions } from './old-versions.ts';
 import { awaitedSteps } from './spared.ts';
 import { endedStatus, finish, type Step, type StepInput, withStatus } from './step.ts';
@@ -89,7 +89,7 @@ function nextStep(input: StepInput): Step {
   const { stage, abortRequested, failure } = input.deployment.status;
   const mustGoBack =
     (abortRequested === true || failure !== undefined) && stage !== 'going-back' && stage !== 'removing';
-  const step = withFileHolders(input, mustGoBack ? restore(input) : STAGES[stage](input));
+  const step = withDirectories(input, mustGoBack ? restore(input) : STAGES[stage](input));
   const { status, changes = [] } = step;
   return status.stage === stage || changes.length > 0 ? step : nextStep(withStatus(input, status));
 }
@@ -108,7 +108,7 @@ function replace(replaced: readonly Deployment[], successor: Deployment, nowMs: 
     .flatMap(({ status }) => status.changed)
     .filter(({ action, isLeft }) => action !== 'restart' && !isLeft)
     .map((entry) => ({ ...entry, isPending: true }));
-  const { backedUpAtMs, movedPorts } = replaced[0]?.status ?? {};
+  const { backedUpAtMs, movedPorts, files, filesBefore } = replaced[0]?.status ?? {};
   return indivisible([
     ...replaced.map((each) => setStatus(each, endedStatus(each.status, 'replaced', nowMs))),
     setStatus(successor, {
@@ -116,6 +116,7 @@ function replace(replaced: readonly Deployment[], successor: Deployment, nowMs: 
       changed,
       ...(backedUpAtMs && { backedUpAtMs }),
       ...(movedPorts && { movedPorts }),
+      ...(files && filesBefore && { files, filesBefore }),
     }),
   ]);
 }

@@ -22,8 +22,8 @@ import {
   surroundingsOf,
   whyUnwritable,
 } from './conflicts.ts';
+import { awaitedReaders } from './directories.ts';
 import { hasFinishedWith, removalsOfLaterRuns } from './finished-steps.ts';
-import { filesHeldUntilMs } from './held-files.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { markedIfCutShort, mayFillData } from './new-data.ts';
 import { peerAheadOf } from './peers.ts';
@@ -70,6 +70,12 @@ export function restore(given: StepInput): Step {
     .filter((service) =>
       specs.some((spec) => hindersRollback(input, service, spec) || replacesSidecar(view, service, spec)),
     );
+  // A service that cannot be deferred, such as one that gives a port back, makes all wait for its directory.
+  const readUntilMs = outcomes
+    .flatMap(({ entry }) => (entry.isDeferred || entry.isLeft ? [] : (entry.before ?? [])))
+    .flatMap((spec) => (isJob(spec.mode) ? [] : awaitedReaders(input, spec)))
+    .flatMap(({ untilMs, isStopping }) => (isStopping ? [] : untilMs));
+  if (readUntilMs.length > 0) return { status, requeueAtMs: Math.min(...readUntilMs) };
   const logsUntilMs = logsDueAtMs(input);
   const removesFailedTask =
     inTheWay.some(({ spec }) => spec.name === status.failure?.service) ||
@@ -131,7 +137,9 @@ function restorePresent(
 ): Outcome {
   const state = stateOf(input.view, service);
   const { failure } = input.deployment.status;
-  const dueAtMs = Math.max(busyUntilMs(input, entry), filesHeldUntilMs(input, entry));
+  // A job starts no task with its old spec.
+  const readers = isJob(before.mode) ? [] : awaitedReaders(input, before);
+  const dueAtMs = Math.max(busyUntilMs(input, entry), ...readers.map(({ untilMs }) => untilMs));
   // Services that exchange ports must change in one transaction.
   const holdsPort = input.deployment.status.changed.some(
     (other) => other.before && other.name !== entry.name && hindersRollback(input, service, other.before),

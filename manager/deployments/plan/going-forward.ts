@@ -9,7 +9,7 @@ import { verdictChange } from '../../orchestrator/rollout/verdicts.ts';
 import { isPaused } from '../../orchestrator/service-state.ts';
 import { leavingServices } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
-import { awaitFileWrites } from './file-writes.ts';
+import { awaitDirectories, awaitedReaders } from './directories.ts';
 import { fail } from './going-back.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { causeOfLostRun, repeatLostRuns } from './lost-runs.ts';
@@ -84,7 +84,10 @@ export function update(given: StepInput): Step {
   if (isUp && status.stage === 'updating') return { status: enter(input, 'observing') };
   if (isUp && checks.every(({ changes }) => changes)) return endObserving(input, checks);
   const restartsAtMs = written.map((member) => neighboursUpAtMs(members, member));
-  const laterMs = [stoppingUntilMs(input), ...restartsAtMs].filter((atMs) => atMs > input.nowMs);
+  const readUntilMs = isOpen ? awaitedReaders(input).map(({ untilMs }) => untilMs) : [];
+  const laterMs = [stoppingUntilMs(input), ...restartsAtMs, ...readUntilMs].filter(
+    (atMs) => atMs > input.nowMs,
+  );
   return {
     status,
     changes: isUp ? [] : written.flatMap((member) => restartsOfMember(input, members, member)),
@@ -93,7 +96,7 @@ export function update(given: StepInput): Step {
 }
 
 function endObserving(input: StepInput, checks: readonly Check[]): Step {
-  const files = awaitFileWrites(input);
+  const files = awaitDirectories(input);
   if ('status' in files) return files;
   if (files.error !== undefined) return fail(input, { message: files.error });
   return after(

@@ -14,7 +14,7 @@ import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { isUp } from '../../orchestrator/update-progress.ts';
 import { isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import { surroundingsOf, whyUnwritable } from './conflicts.ts';
-import { awaitFileWrites } from './file-writes.ts';
+import { awaitDirectories } from './directories.ts';
 import {
   changesToRestore,
   kept,
@@ -59,14 +59,12 @@ export function awaitOldVersions(given: StepInput): Step {
 
 function finishGoingBack(input: StepInput): Step {
   const { status } = input.deployment;
-  const files = awaitFileWrites(input);
+  const files = awaitDirectories(input);
   if ('status' in files) return files;
   const goingBackError = status.goingBackError ?? files.error;
   const settled = withStatus(input, { ...status, ...(goingBackError && { goingBackError }) });
   const result = goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
-  const end = finish(settled, result);
-  const unwritten = files.error !== undefined && { writesFiles: true };
-  return { ...end, status: { ...end.status, ...unwritten } };
+  return finish(settled, result);
 }
 
 /** Returns the names of the services on which new ones depend that are left to finish. */

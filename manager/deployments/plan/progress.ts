@@ -5,10 +5,11 @@ import { AWAITED } from '../../orchestrator/dependencies/conditions.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { desiredOf, readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
+import { directoriesOf, hasPendingFiles } from '../../orchestrator/volumes/directories.ts';
 import { isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { backupSummaryOf } from './backups.ts';
-import { fileHolderOf } from './held-files.ts';
+import { awaitedReaders } from './directories.ts';
 import { isWritten, type Member, Members } from './members.ts';
 import { peerAheadOf } from './peers.ts';
 import { stepsLeftRunning } from './running-steps.ts';
@@ -115,7 +116,9 @@ function progressOfMember(
   if (stage === 'backing-up')
     return { ...counts, step: 'waiting', detail: backupSummaryOf(view, deployment) };
   const awaited = stage === 'updating' ? members.awaitedBy(member) : undefined;
-  const detail = awaited && `waits for ${awaited.member.wanted.name} ${AWAITED[awaited.condition]}`;
+  const detail = awaited
+    ? `waits for ${awaited.member.wanted.name} ${AWAITED[awaited.condition]}`
+    : readerText(view, deployment, wanted);
   return { ...counts, step: 'waiting', ...(detail && { detail }) };
 }
 
@@ -151,13 +154,8 @@ function progressBack(view: StoreView, deployment: Deployment, entry: ChangedSer
   const isDeferred = entry.isDeferred && status.result === undefined;
   const peer = isDeferred && peerAheadOf(view, deployment, entry);
   if (peer) return { ...counts, step: 'waiting', detail: `waits for ${peer.service.spec.name} to roll back` };
-  const holder = isDeferred && !entry.holdsFiles && fileHolderOf(view, deployment, entry);
-  if (holder)
-    return {
-      ...counts,
-      step: 'waiting',
-      detail: `waits for ${holder.name}, which still uses the new files of their directory; "shoal stack abort ${stack}" stops it now`,
-    };
+  const reader = isDeferred && before && readerText(view, deployment, before);
+  if (reader) return { ...counts, step: 'waiting', detail: reader };
   if (isDeferred)
     return {
       ...counts,
@@ -176,13 +174,25 @@ function progressBack(view: StoreView, deployment: Deployment, entry: ChangedSer
   return detail === undefined ? { ...counts, step: 'went-back' } : { ...counts, step: 'going-back', detail };
 }
 
+/** Names the step or job for which the change of a directory waits. */
+function readerText(view: StoreView, deployment: Deployment, spec?: ServiceSpec): string | undefined {
+  const { stack, status } = deployment;
+  const readers = status.files ? awaitedReaders({ view, deployment, nowMs: status.stageSinceMs }, spec) : [];
+  const reader = readers.find(({ name }) => name !== spec?.name) ?? (status.failure ? undefined : readers[0]);
+  const way = status.failure ? `; "shoal stack abort ${stack}" ends the wait` : '';
+  return reader && `waits for ${reader.name}, which still uses the files that are to change${way}`;
+}
+
 function summaryOf(view: StoreView, deployment: Deployment, services: readonly ServiceProgress[]): string {
   const { status } = deployment;
   if (status.result !== undefined) return summaryOfResult(deployment);
-  if (status.writesFiles) return "waits for the nodes to write the project's files";
   const detailed = services.filter(({ detail }) => detail !== undefined);
   const busy = detailed.find(({ step }) => step !== 'waiting') ?? detailed[0];
-  const awaited = busy && `${busy.name}: ${busy.detail}`;
+  const writes = status.files && directoriesOf(view, deployment).some(hasPendingFiles);
+  const awaited = busy
+    ? `${busy.name}: ${busy.detail}`
+    : (readerText(view, deployment) ??
+      (writes ? "waits for the nodes to write the project's files" : undefined));
   switch (status.stage) {
     case 'waiting':
       return summaryOfWait(view, deployment);

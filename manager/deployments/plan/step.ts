@@ -45,19 +45,16 @@ export function withStatus(input: StepInput, status: DeploymentStatus): StepInpu
 }
 
 export function enter({ deployment, nowMs }: StepInput, stage: DeploymentStage): DeploymentStatus {
-  const { writesFiles: _, ...status } = deployment.status;
-  return { ...status, stage, stageSinceMs: nowMs };
+  return { ...deployment.status, stage, stageSinceMs: nowMs };
 }
 
 /** Returns the status of a deployment that has ended, without what was stored only to go back. */
 export function endedStatus(
-  { existing: _, movedPorts: _ports, writesFiles: _files, ...status }: DeploymentStatus,
+  { existing: _, movedPorts: _ports, filesBefore: _files, ...status }: DeploymentStatus,
   result: DeploymentResult,
   nowMs: number,
 ): DeploymentStatus {
-  const changed = status.changed.map(
-    ({ before: _before, requestsBefore: _requests, holdsFiles: _holds, ...entry }) => entry,
-  );
+  const changed = status.changed.map(({ before: _before, requestsBefore: _requests, ...entry }) => entry);
   return { ...status, changed, result, endedAtMs: nowMs };
 }
 

@@ -23,6 +23,7 @@ import {
   surroundingsOf,
   whyUnwritable,
 } from './conflicts.ts';
+import { awaitedReaders } from './directories.ts';
 import { stepChangesOf } from './finished-steps.ts';
 import type { Member, Members } from './members.ts';
 import { cutMarkOf } from './running-steps.ts';
@@ -43,7 +44,10 @@ interface Write {
 /** Writes every member whose prerequisites are met. Returns undefined if there is none, or the cause if one is impossible. */
 export function planWrites(input: StepInput, members: Members): Step | Cause | undefined {
   const { view, deployment } = input;
-  const next = members.all.filter((member) => members.isUnwritten(member) && !members.awaitedBy(member));
+  const ready = members.all.filter((member) => members.isUnwritten(member) && !members.awaitedBy(member));
+  // A rollback changes all services at once.
+  const awaitsAll = deployment.spec.restores !== undefined;
+  const next = ready.filter(({ wanted }) => !awaitedReaders(input, awaitsAll ? undefined : wanted)[0]);
   const removals = earlyRemovals(input, next);
   const due = next.filter(({ wanted }) => !awaitsRemoval(input, wanted));
   if (due.length === 0 && removals.length === 0) return undefined;

@@ -16,11 +16,11 @@ import {
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { DataPlaneRows, SharedTable } from './data-plane.ts';
+import { directoriesOfTask } from './directories.ts';
 import { preStopOf } from './hooks.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { lifecycleOf, predecessorOf } from './lifecycle.ts';
-import { newerFilesOf } from './newer-files.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
 import { qosClassOf } from './qos.ts';
 import { clusterReachOf, reachOf } from './reach.ts';
@@ -163,7 +163,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
         ...predecessorOf(view, task),
         ...assignedHostnameOf(view, task),
         ...qosClassOf(view, task),
-        ...newerFilesOf(view, task),
+        ...directoriesOfTask(view, task),
         ...reachOf(view, task),
       }
     : undefined;

@@ -86,6 +86,7 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
     wasRemoved: _wasRemoved,
     createdBy: _createdBy,
     operation,
+    files,
     ...kept
   } = before;
   const copies = before.copies.filter(({ nodeId }) => view.nodes.get(nodeId) !== undefined);
@@ -100,6 +101,8 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
     users: usersOf(view, known, uses, data),
     ...(labels && { labels }),
     ...(data && { data }),
+    // A later service must not get the files of a project that has gone.
+    ...(files && uses.length > 0 && { files }),
     ...(createdBy !== undefined && { createdBy }),
     ...(wasRemoved && data?.nodeId === undefined && { wasRemoved }),
     // An operation on a generation that has been replaced must not commit.

@@ -301,6 +301,23 @@ test.serial('folders: a rollback takes the files of a new service away with it',
   }),
 );
 
+test.serial(
+  'folders: the rollback of one service restores its files, and a checkout without them keeps those',
+  (t) =>
+    withProject(t, 'single', async (project, cluster) => {
+      project.mount({ web: ['./app:/app'], worker: ['./app:/app'] });
+      for (const code of ['1', '2']) {
+        project.write({ 'app/code': code });
+        await project.deploy();
+      }
+      await cluster.docker('m1', 'service', 'rollback', 'single_worker');
+      t.is(await project.run('web', 'cat /app/code'), '1');
+      rmSync(join(project.folder, 'app'), { recursive: true });
+      await project.deploy();
+      t.is(await project.run('web', 'cat /app/code'), '1');
+    }),
+);
+
 test.serial('folders: a mounted directory that the checkout lacks keeps its files inside another one', (t) =>
   withProject(t, 'nested', async (project) => {
     project.mount({ web: ['./app:/app'], part: ['./app/part:/part'] });

@@ -1,6 +1,7 @@
 import { existsSync, lstatSync, mkdirSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import type { AssignedTask } from '#proto/types/assignments.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec } from '#proto/types/specs.ts';
 import { FILES } from '#proto/types/volumes/folders.ts';
@@ -29,12 +30,11 @@ export class FolderFills {
 
   /**
    * Fills the volumes of a task before its container is created. Returns warnings of files that differ from the project's.
-   * See `AssignedTask.newerFiles`.
    */
   async fill(
     container: ContainerSpec,
     ensure: Ensure,
-    newerFiles: Readonly<Record<string, string>> = {},
+    { newerFiles = {} }: Pick<AssignedTask, 'newerFiles'> = {},
   ): Promise<string[]> {
     const warnings: string[] = [];
     let user: Promise<OciUser | undefined> | undefined;
@@ -56,12 +56,12 @@ export class FolderFills {
   }
 
   /** Writes the files of a container's mounts without starting it. A volume that no task has filled here is left to its first task. */
-  async rewrite(container: ContainerSpec, ensure: Ensure): Promise<void> {
+  async rewrite(container: ContainerSpec, ensure: Ensure, isRestored: boolean): Promise<void> {
     for (const mount of (container.mounts ?? []).filter(isNamedFolder)) {
       if (!this.#modules.volumes.has(mount.source) || !this.#isFilled(mount)) continue;
       if (!mount.readOnly) await ensure(container.image);
       const writer = mount.readOnly ? undefined : await this.#userOf(container);
-      await this.#inUse(mount, () => this.#fill(mount, ensure, { writer, isForced: true }));
+      await this.#inUse(mount, () => this.#fill(mount, ensure, { writer, isRestored, isForced: true }));
     }
   }
 
@@ -112,7 +112,10 @@ export class FolderFills {
   async #fill(
     mount: NamedMount,
     ensure: Ensure,
-    { newerImage, ...opts }: Pick<SyncArgs, 'writer' | 'isForced'> & { newerImage?: string | undefined },
+    {
+      newerImage,
+      ...opts
+    }: Pick<SyncArgs, 'writer' | 'isForced' | 'isRestored'> & { newerImage?: string | undefined },
   ): Promise<SyncResult> {
     const { volumes, helpers } = this.#modules;
     const { filesImage, dataImage, folderOwner: owner } = volumeSettingsOf(mount.volume);

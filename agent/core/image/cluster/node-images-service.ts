@@ -12,7 +12,11 @@ export interface NodeImagesOpts {
 }
 
 interface Folders {
-  rewrite(container: ContainerSpec, ensure: (image: string) => Promise<void>): Promise<void>;
+  rewrite(
+    container: ContainerSpec,
+    ensure: (image: string) => Promise<void>,
+    isRestored: boolean,
+  ): Promise<void>;
 }
 
 /** Lets managers put images on this node (proto/images.proto). */
@@ -44,9 +48,8 @@ export function nodeImagesService(
       attempt(signal, async () => {
         if (!request.container) throw invalid('expected the container whose files to write');
         const container = containerSpec.fromWire(request.container);
-        await folders.rewrite(container, (image) =>
-          images.ensure(image, authForMounted(image, container), signal),
-        );
+        const ensure = (image: string) => images.ensure(image, authForMounted(image, container), signal);
+        await folders.rewrite(container, ensure, request.isRestored);
       }),
 
     async keep({ copy, auth }, { signal }) {

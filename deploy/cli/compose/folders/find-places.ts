@@ -168,7 +168,9 @@ class PlaceFinder {
     { root, volume, split, rule }: Root,
   ): Promise<Pick<InVolume, 'image' | 'notes'>> {
     const name = nameIn(root, path);
-    const last = this.#runningLabel(volume.name, FOLDER_SETTINGS.filesImage.label, subpath);
+    const last =
+      this.#project.running.volumes.get(volume.name)?.files?.[subpath] ??
+      this.#runningLabel(volume.name, FOLDER_SETTINGS.filesImage.label, subpath);
     const mounted = { shown: this.#shown(path), subpath, writer: this.#writerOf(path) };
     const own = this.#uploadOf(path, entriesBelow(split.entries, name));
     // A checkout that lacks the folder, such as that of CI, must not delete the files.

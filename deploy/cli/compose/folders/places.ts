@@ -68,8 +68,8 @@ export type SentAnswer = SentFiles | { readonly failure: string };
 export interface StackState {
   /** Its services, by their full names. */
   readonly services: ReadonlyMap<string, RunningService>;
-  /** The sizes of all volumes by their names, with the folders that they stand for. */
-  readonly volumes: ReadonlyMap<string, { readonly folder?: string | undefined; readonly sizeBytes: number }>;
+  /** All volumes, by their names. */
+  readonly volumes: ReadonlyMap<string, RunningVolume>;
   readonly sentFilesOf?: (volume: string) => Promise<SentAnswer>;
 }
 
@@ -78,6 +78,13 @@ interface RunningService {
   readonly mounts: readonly MountJson[];
   readonly configTargets: readonly string[];
   readonly references?: Readonly<Record<'secrets' | 'configs', readonly FileReferenceJson[]>>;
+}
+
+interface RunningVolume {
+  readonly sizeBytes: number;
+  /** The folder that it stands for, and the images with the version of its files, by subpath. */
+  readonly folder?: string | undefined;
+  readonly files?: Readonly<Record<string, string>> | undefined;
 }
 
 export const NEW_STACK: StackState = { services: new Map(), volumes: new Map() };

@@ -32,9 +32,9 @@ export async function stackStateOf(
       }),
     ),
     volumes: new Map(
-      volumes.map(({ Name, Labels: labels, SizeBytes: sizeBytes = 0 }) => [
+      volumes.map(({ Name, Labels: labels, SizeBytes: sizeBytes = 0, Files: files }) => [
         Name,
-        { folder: volumeSettingsOf({ labels }).folder, sizeBytes },
+        { folder: volumeSettingsOf({ labels }).folder, sizeBytes, files },
       ]),
     ),
     sentFilesOf: (name) => sentFilesOf(name, client),

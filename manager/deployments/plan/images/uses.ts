@@ -6,6 +6,7 @@ import { mountedImagesOf } from '#proto/types/volumes/mounted-images.ts';
 import { ServiceState } from '../../../orchestrator/service-state.ts';
 import { keptDeployments } from '../../../orchestrator/stacks.ts';
 import { stableVersionOf } from '../../../orchestrator/updates/stable-revision.ts';
+import { versionsOn } from '../../../orchestrator/volumes/directories.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 /** An image that tasks run, or may run after a rollback. */
@@ -30,6 +31,7 @@ export function usedImages(view: StoreView): Map<string, UsedImage> {
   const uses = [
     ...[...view.services.all()].flatMap((service) => usesOfService(view, service)),
     ...[...stacks].flatMap((stack) => keptDeployments(view, stack)).flatMap(usesOfDeployment),
+    ...versionsOn([...view.volumes.all()]).map(({ image, volume }): Use => [image, `volume ${volume}`]),
   ];
   const images = new Map<string, { references: Set<string>; users: Set<string> }>();
   for (const [reference, user] of uses) {
@@ -78,5 +80,6 @@ function usesOfDeployment({ stack, number, spec, status }: Deployment): Use[] {
   ];
   return specs
     .flatMap((each) => (each ? imagesOf(each.task) : []))
+    .concat(status.filesBefore?.map(({ image }) => image) ?? [])
     .map((image) => [image, `deployment ${number} of stack ${stack}`]);
 }

@@ -155,7 +155,7 @@ test("plan lines: a project's folder has its path and the version of its files",
   ]);
 });
 
-test('plan: --only warns if a directory keeps the files that another service got later', async (t) => {
+test('plan: names the services whose directory changes without a restart', async (t) => {
   await using lab = await StackLab.open();
   const sharer = (name: string, tag: string) => {
     const Labels = { 'shoal.volume.folder': './app', 'shoal.volume.folder.files': `app:${tag}` };
@@ -164,11 +164,15 @@ test('plan: --only warns if a directory keeps the files that another service got
     ];
     return service(name, { container: { Mounts } });
   };
-  const warns = async (...Services: ReturnType<typeof sharer>[]) =>
-    String((await lab.plan({ Services, KeepOthers: true })).Warnings).includes('deployed with worker');
+  const named = async (...Services: ReturnType<typeof sharer>[]) => {
+    const plan = await lab.plan({ Services, KeepOthers: true });
+    const names = /the files of \.\/app also change for (.*?), without/.exec(JSON.stringify(plan))?.[1];
+    return plan.Unchanged ? 'unchanged' : names;
+  };
   await lab.deploy({ Services: [sharer('web', '1-a'), sharer('worker', '1-a')] });
+  t.is(await named(sharer('web', '1-a')), 'unchanged');
   await lab.deploy({ Services: [sharer('worker', '2-b')], KeepOthers: true });
-  t.true(await warns(sharer('web', '1-a')));
-  t.false(await warns(sharer('web', '3-c')));
-  t.false(await warns(sharer('web', '1-a'), sharer('worker', '1-a')));
+  t.is(await named(sharer('web', '1-a')), 'shop_web, shop_worker');
+  t.is(await named(sharer('web', '3-c')), 'shop_worker');
+  t.is(await named(sharer('web', '3-c'), sharer('worker', '3-c')), undefined);
 });

@@ -1,9 +1,14 @@
 import test from 'ava';
-import { fileWritesOf } from '#manager/deployments/plan/file-writes.ts';
-import { restoresFiles } from '#manager/deployments/plan/stale-files.ts';
-import { newerFilesOf } from '#manager/dispatcher/plan/newer-files.ts';
+import { directoriesOfTask } from '#manager/dispatcher/plan/directories.ts';
+import {
+  directoriesToWrite,
+  directoryChanges,
+  hasPendingFiles,
+  putOf,
+} from '#manager/orchestrator/volumes/directories.ts';
+import { fileWritesOf, hasLeavingTasks } from '#manager/orchestrator/volumes/file-writes.ts';
 import { seededRandom } from '#proto/base/random.ts';
-import type { DeploymentId } from '#proto/types/deployment.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -15,37 +20,47 @@ import { JOB, START_FIRST } from './simulated-stack.ts';
 const ONLY = { keepsOthers: true };
 const AFTER_MIGRATION = { after: 'migrate:completed' };
 
-/** A stack whose nodes write the files of `./app`, for new tasks and when a deployment asks. */
+/** A stack whose nodes write the files of `./app`, for new tasks and when the leader asks. */
 class Files extends Stack {
   /** The version in `./app/web`, and in `./app/sql`. */
   readonly versions = { web: 0, sql: 0 };
-  /** With it, nodes fail when a deployment asks. */
+  /** With it, nodes fail when the leader asks. */
   error: string | undefined;
   readonly #applied = new Map<string, number>();
-  readonly #ends = new Map<string, { error?: string }>();
 
   constructor(...services: ServiceSpec[]) {
     super();
     const { outcome } = this;
     this.outcome = (task, spec, step) => {
-      const newer = newerFilesOf(this.view, task).newerFiles?.['/app'];
+      const newer = directoriesOfTask(this.view, task).newerFiles?.['/app'];
       if (step === 'prepare')
         for (const mount of spec.container.mounts ?? []) this.#write(mount, false, newer);
       return outcome(task, spec, step);
     };
-    this.observe({ fileWrites: { get: (id) => this.#ends.get(this.#keyOf(id)) } });
+    this.observe({ fileWrites: { get: () => this.error } });
     this.deploy(services);
     this.advance(MINUTE_MS);
   }
 
   override agentsStep(): boolean {
-    const asking = [...this.view.deployments.unfinished.all()].find(({ status }) => status.writesFiles);
-    if (asking === undefined || this.#ends.has(this.#keyOf(asking.id))) return super.agentsStep();
-    const containers = this.error ? [] : fileWritesOf(this.view, asking).flatMap((each) => each.containers);
-    for (const mount of containers.flatMap(({ mounts = [] }) => mounts)) this.#write(mount, true);
-    this.#ends.set(this.#keyOf(asking.id), this.error ? { error: this.error } : {});
+    const volume = this.view.volumes.get('app');
+    if (this.error || !volume || !hasPendingFiles(volume) || hasLeavingTasks(this.view, volume))
+      return super.agentsStep();
+    for (const { container } of fileWritesOf(this.view, volume))
+      for (const mount of container.mounts ?? []) this.#write(mount, true);
+    const files = (volume.files ?? []).map(({ isPending: _, ...each }) => each);
+    this.commit([putOf({ ...volume, files })]);
     this.observe({});
     return true;
+  }
+
+  hasFilesToWrite(deployment: Pick<Deployment, 'spec'>): boolean {
+    return directoriesToWrite(this.view, { ...deployment, stack: 'shop' }).length > 0;
+  }
+
+  /** Lets time pass until the scheduled job `cron` runs. */
+  startCron(): void {
+    for (let seconds = 0; !this.task('cron') && seconds < 3_600; seconds += 10) this.advance(10_000);
   }
 
   /** Returns the result of `deploy`, the versions afterwards, and whether `web` still has its task. */
@@ -55,12 +70,8 @@ class Files extends Stack {
     return `${result}: web ${this.versions.web}, sql ${this.versions.sql}${this.task('web').id === id ? '' : ', restarted'}`;
   }
 
-  finishMigration(): void {
-    this.report(this.task('migrate'), { state: TaskState.Complete, container: { id: 'c', exitCode: 0 } });
-  }
-
-  #keyOf(id: DeploymentId): string {
-    return `${id} ${this.view.deployments.get(id)?.status.stage}`;
+  complete(name: string): void {
+    this.report(this.task(name), { state: TaskState.Complete, container: { id: 'c', exitCode: 0 } });
   }
 
   #write({ volume }: Mount, isForced: boolean, newer?: string): void {
@@ -141,7 +152,7 @@ test('shared files: a rollback waits for a migration, and returns to the files o
   sim.advance(MINUTE_MS);
   t.deepEqual([sim.status().stage, sim.versions.sql], ['going-back', 3]);
   t.regex(JSON.stringify(sim.progress().services.at(-1)), /waits for shop_migrate, which still uses/);
-  sim.finishMigration();
+  sim.complete('migrate');
   t.deepEqual([sim.finish(), sim.versions.sql, sim.images()], ['rolled-back', 2, 'web:1 worker:1']);
 });
 
@@ -237,12 +248,12 @@ for (const keepsOthers of [false, true])
     const sim = new Files(withFiles('web:1', 1));
     sim.deploy([withFiles('extra:1', 2)], ONLY);
     const rollback = { ...sim.deployment(1).spec, restores: 1, keepsOthers };
-    t.true(restoresFiles(sim.view, { stack: 'shop', spec: rollback }));
+    t.true(sim.hasFilesToWrite({ spec: rollback }));
     t.is(
       sim.after(() => sim.deploy(rollback.services, rollback)),
       'succeeded: web 1, sql 1',
     );
-    t.false(restoresFiles(sim.view, { stack: 'shop', spec: rollback }));
+    t.false(sim.hasFilesToWrite({ spec: rollback }));
   });
 
 test('shared files: those of a scheduled job that is deployed alone arrive before it runs', (t) => {
@@ -256,17 +267,15 @@ test('shared files: those of a scheduled job that is deployed alone arrive befor
   t.deepEqual(sim.tasksOf('cron'), []);
 });
 
-test('shared files: the next deployment writes those that a node could not', (t) => {
+test('shared files: a node gets those that it could not write as soon as it can', (t) => {
   const sim = pair();
   sim.error = 'the node is down';
   t.is(sim.deploy([migrate('crash', 2)], ONLY), 'failed');
+  t.true(sim.hasFilesToWrite(sim.deployment(1)));
   sim.error = undefined;
-  t.true(restoresFiles(sim.view, sim.deployment(1)));
-  t.is(
-    sim.after(() => sim.deploy([web(1)], ONLY)),
-    'succeeded: web 1, sql 1',
-  );
-  t.false(restoresFiles(sim.view, sim.deployment(1)));
+  sim.advance(1_000);
+  t.deepEqual(sim.versions, { web: 1, sql: 1 });
+  t.false(sim.hasFilesToWrite(sim.deployment(1)));
 });
 
 test('shared files: those of a job go with it when the project is back at the earlier ones', (t) => {
@@ -292,7 +301,78 @@ test('shared files: no node is asked if the files have not changed', (t) => {
   const sim = pair();
   sim.error = 'a node was asked';
   t.is(sim.deploy([migrate('crash', 1), web(1)]), 'rolled-back');
-  t.is(sim.deploy([migrate(2, 2), web(2)]), 'succeeded');
+  t.is(sim.deploy([migrate(2, 1), web(1)]), 'succeeded');
+});
+
+const hourly = (version: number) =>
+  withFiles('cron:long', version, { ...JOB, labels: { 'shoal.schedule': '@hourly' } });
+
+for (const more of [{}, ONLY, { restores: 1 }])
+  test(`shared files: a deployment with ${JSON.stringify(more)} waits for a scheduled run`, (t) => {
+    const sim = new Files(hourly(1), withFiles('web:1', 1));
+    sim.deploy([hourly(2), withFiles('web:1', 2)]);
+    sim.startCron();
+    sim.submit([...(more === ONLY ? [] : [hourly(1)]), withFiles('web:1', 1)], more);
+    sim.advance(5 * MINUTE_MS);
+    t.is(sim.versions.sql, 2);
+    t.regex(sim.progress().summary, /waits for shop_cron, which still uses the files/);
+    sim.complete('cron');
+    t.deepEqual([sim.finish(), sim.versions.sql], ['succeeded', 1]);
+  });
+
+test('shared files: the wait for a scheduled run ends at its deadline, and is only for changed files', (t) => {
+  const sim = new Files(hourly(1), withFiles('web:1', 1));
+  sim.startCron();
+  t.deepEqual([sim.deploy([hourly(1), withFiles('web:2', 1)]), sim.seconds() < 60], ['succeeded', true]);
+  t.is(sim.deploy([withFiles('web:2', 2)], ONLY), 'succeeded');
+  t.deepEqual([sim.versions.sql, Math.floor(sim.seconds() / 60)], [2, 10]);
+});
+
+test('shared files: a rollback waits for a scheduled run that has begun with the new files', (t) => {
+  const sim = new Files(hourly(1), withFiles('web:1', 1));
+  sim.submit([hourly(2), withFiles('web:2', 2)], { observeMs: 120 * MINUTE_MS });
+  sim.startCron();
+  sim.crash('web');
+  sim.advance(MINUTE_MS);
+  t.deepEqual([sim.status().stage, sim.versions.sql], ['going-back', 2]);
+  sim.complete('cron');
+  sim.advance(MINUTE_MS);
+  t.deepEqual([sim.versions.sql, sim.images()], [1, 'web:1']);
+});
+
+test('shared files: a service that takes its port back waits for a migration, too', (t) => {
+  const sim = new Files(migrate(1, 1), withFiles('web:1', 1, { port: 80 }), app('api:1', { port: 81 }));
+  sim.submit([migrate('long', 2), withFiles('web:2', 2, { port: 81 }), app('api:crash', { port: 80 })]);
+  sim.advance(MINUTE_MS);
+  t.deepEqual([sim.versions.sql, sim.task('web').status.state], [2, TaskState.Running]);
+  t.regex(sim.images(), /web:2/);
+  sim.complete('migrate');
+  t.deepEqual([sim.finish(), sim.versions.sql, sim.images()], ['rolled-back', 1, 'api:1 web:1']);
+});
+
+test('shared files: they stay until the turn of the first service that mounts them', (t) => {
+  const sim = new Files(app('migrate:1', JOB), web(1));
+  sim.submit([app('migrate:long', JOB), web(2)]);
+  sim.advance(MINUTE_MS);
+  t.is(sim.versions.web, 1);
+  sim.complete('migrate');
+  t.deepEqual([sim.finish(), sim.versions.web], ['succeeded', 2]);
+});
+
+test('shared files: they follow the rollback of one service, and no other change of a service', (t) => {
+  const sim = new Files(withFiles('web:1', 1), withFiles('worker:1', 1));
+  sim.deploy([withFiles('web:1', 2)], ONLY);
+  t.deepEqual(directoryChanges(sim.view, withFiles('worker:1', 1), withFiles('worker:2', 1)), []);
+  sim.commit(directoryChanges(sim.view, withFiles('web:1', 2), withFiles('web:1', 1)));
+  sim.advance(1_000);
+  t.is(sim.versions.web, 1);
+});
+
+test('shared files: the volume forgets their version with its last service', (t) => {
+  const sim = new Files(withFiles('web:1', 1));
+  t.deepEqual(sim.view.volumes.get('app')?.files, [{ subpath: 'files', image: 'files:1' }]);
+  sim.deploy([app('api:1')]);
+  t.is(sim.view.volumes.get('app')?.files, undefined);
 });
 
 test('shared files: after any deployments and restarts, the directory has the files of the last that succeeded', (t) => {

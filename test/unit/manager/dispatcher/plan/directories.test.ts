@@ -1,5 +1,5 @@
 import test from 'ava';
-import { newerFilesOf } from '#manager/dispatcher/plan/newer-files.ts';
+import { directoriesOfTask } from '#manager/dispatcher/plan/directories.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { MINUTE_MS, running, type Stack, withFiles } from '../../deployments/plan/compose-stack.ts';
 
@@ -9,14 +9,14 @@ const ONLY = { keepsOthers: true };
 function newerOf(sim: Stack, name: string): string | undefined {
   const task = sim.task(name);
   const assigned = { ...task, status: { ...task.status, state: TaskState.Assigned } };
-  return newerFilesOf(sim.view, assigned).newerFiles?.['/app'];
+  return directoriesOfTask(sim.view, assigned).newerFiles?.['/app'];
 }
 
 function pair(): Stack {
   return running(withFiles('web:1', 1), withFiles('worker:1', 1));
 }
 
-test('newer files: a service that waits for its turn in a deployment gets those of the changed one', (t) => {
+test('directories: a service that waits for its turn in a deployment gets those of the changed one', (t) => {
   const sim = pair();
   sim.submit([withFiles('web:stuck', 2), withFiles('worker:1', 2, { after: 'web:healthy' })]);
   sim.advance(1_000);
@@ -26,22 +26,22 @@ test('newer files: a service that waits for its turn in a deployment gets those 
   t.deepEqual([newerOf(sim, 'web'), newerOf(sim, 'worker')], [undefined, undefined]);
 });
 
-test('newer files: a service that a deployment has left out gets them, also after another change of it', (t) => {
+test('directories: a service that a deployment has left out gets them, until it is deployed with its own', (t) => {
   const sim = pair();
   t.is(sim.deploy([withFiles('web:1', 2)], ONLY), 'succeeded');
   t.is(newerOf(sim, 'worker'), 'files:2');
   t.is(sim.deploy([withFiles('worker:2', 1)], ONLY), 'succeeded');
-  t.deepEqual([newerOf(sim, 'web'), newerOf(sim, 'worker')], [undefined, 'files:2']);
+  t.deepEqual([newerOf(sim, 'web'), newerOf(sim, 'worker')], ['files:1', undefined]);
 });
 
-test('newer files: a return to earlier files on purpose counts as the last change', (t) => {
+test('directories: a return to earlier files on purpose counts as the last change', (t) => {
   const sim = pair();
   sim.deploy([withFiles('web:1', 2), withFiles('worker:1', 2)]);
   sim.deploy([withFiles('web:1', 1)], ONLY);
   t.deepEqual([newerOf(sim, 'web'), newerOf(sim, 'worker')], [undefined, 'files:1']);
 });
 
-test('newer files: a deployment that is rolled back does not change which are the last', (t) => {
+test('directories: a deployment that is rolled back does not change which are the last', (t) => {
   const sim = pair();
   sim.deploy([withFiles('web:1', 2)], ONLY);
   t.is(sim.deploy([withFiles('worker:bad', 3)], ONLY), 'rolled-back');
@@ -49,7 +49,7 @@ test('newer files: a deployment that is rolled back does not change which are th
   t.deepEqual([newerOf(sim, 'web'), newerOf(sim, 'worker')], [undefined, 'files:2']);
 });
 
-test('newer files: those of another path in the volume do not count', (t) => {
+test('directories: those of another path in the volume do not count', (t) => {
   const sim = running(withFiles('web:1', 1), withFiles('worker:1', 7, { subpath: 'files/jobs' }));
   sim.deploy([withFiles('web:1', 2)], ONLY);
   t.is(newerOf(sim, 'worker'), undefined);

@@ -1,18 +1,94 @@
-import type { Deployment } from '#proto/types/deployment.ts';
+import type { Deployment, DirectoryVersion } from '#proto/types/deployment.ts';
 import type { Revision, Service } from '#proto/types/objects.ts';
 import type { Mount } from '#proto/types/specs.ts';
-import { filesImageAt } from '#proto/types/volumes/mounted-images.ts';
-import type { StoreView } from '../../store/view.ts';
-import { stackOf } from '../stacks.ts';
+import { filesImageAt, filesMountsOf, isSamePath } from '#proto/types/volumes/mounted-images.ts';
+import type { Volume, VolumeFiles } from '#proto/types/volumes/volume.ts';
+import { servicesOfStack, stackOf } from '../orchestrator/stacks.ts';
+import {
+  directoriesOf,
+  lastOfEachPath,
+  putOf,
+  usersOfVolume,
+  versionsIn,
+  versionsOn,
+} from '../orchestrator/volumes/directories.ts';
+import type { StoreView } from '../store/view.ts';
+import type { Migration } from './migration.ts';
 
-/*
- * A directory of a project has one version at a time, although the services that share it get new files one after the other, or
- * only some do (`--only`). This file decides which version that is. Pure.
+/**
+ * Releases up to 0.6.0 derived the version of a project's directory from the revisions of its services and the deployments of their
+ * stack. This stores that result. A stack has the old form if its last deployment that changed a service has recorded no versions.
  */
+export const directoryVersions: Migration<string> = {
+  name: '004-directory-versions',
+  rows: ({ deployments }) => new Set([...deployments.all()].map(({ stack }) => stack)),
+  convert(stack, view) {
+    const last = unrecordedDeploymentOf(view, stack);
+    const stored = last ? directoriesOf(view, last) : [];
+    if (last === undefined || stored.length === 0) return undefined;
+    const { writesFiles, ...status } = last.status;
+    const marks = (writesFiles || status.result === undefined) && { isPending: true };
+    const volumes = stored.map((volume) => ({
+      ...volume,
+      files: derivedFilesOf(view, stack, volume).map((each) => ({ ...each, ...marks })),
+    }));
+    const files = versionsOn(volumes);
+    const before = status.result === undefined && { filesBefore: versionsBefore(view, last, files) };
+    return {
+      expects: [
+        { table: 'deployment', id: last.id, version: last.version },
+        ...stored.map(({ id, version }) => ({ table: 'volume', id, version }) as const),
+      ],
+      changes: [
+        { kind: 'setDeploymentStatus', deploymentId: last.id, status: { ...status, files, ...before } },
+        ...volumes.map(putOf),
+      ],
+    };
+  },
+};
+
+/** Returns what the migration would store for a volume; undefined if its row is up to date. */
+export function unstoredFilesOf(view: StoreView, volume: Volume): VolumeFiles[] | undefined {
+  const stack = usersOfVolume(view, volume).map(stackOf).find(Boolean);
+  return stack && unrecordedDeploymentOf(view, stack) ? derivedFilesOf(view, stack, volume) : undefined;
+}
+
+function unrecordedDeploymentOf(view: StoreView, stack: string): Deployment | undefined {
+  const last = view.deployments.byStack(stack).findLast(({ status }) => status.changed[0] || status.files);
+  return last?.status.files ? undefined : last;
+}
+
+/** Returns the versions that an unfinished deployment has replaced, as far as the earlier specs tell them. */
+function versionsBefore(
+  view: StoreView,
+  { status }: Deployment,
+  files: readonly DirectoryVersion[],
+): DirectoryVersion[] {
+  const replaced = status.changed.flatMap(({ serviceId, before }) => {
+    const present = view.services.get(serviceId)?.spec;
+    const images = versionsIn(present ? [present] : []).map(({ image }) => image);
+    return versionsIn(before ? [before] : []).filter(({ image }) => !images.includes(image));
+  });
+  return lastOfEachPath([...files, ...replaced]);
+}
+
+function derivedFilesOf(view: StoreView, stack: string, { id }: Volume): VolumeFiles[] {
+  const services = servicesOfStack(view, stack);
+  const mounts = services
+    .flatMap(({ spec }) => filesMountsOf(spec.task))
+    .filter(({ source }) => source === id);
+  return mounts
+    .filter((mount, at) => mounts.findIndex((other) => isSamePath(mount, other)) === at)
+    .flatMap((mount) => {
+      const files = lastFilesOf(view, services, mount);
+      return files ? { ...files, subpath: mount.volume?.subpath ?? '' } : [];
+    })
+    .sort((a, b) => a.version - b.version)
+    .map(({ subpath, image }) => ({ subpath, image }));
+}
 
 /** The files that a service has for a path of a volume. */
-export interface ProjectFiles {
-  readonly service: Service;
+interface ProjectFiles {
   readonly image: string;
   /** The version of the store at which they were deployed. A rollback does not count, so it restores their order, too. */
   readonly version: number;
@@ -22,11 +98,7 @@ export interface ProjectFiles {
 }
 
 /** Returns the files that were deployed last for the path of a mount, among those of these services of one stack. */
-export function lastFilesOf(
-  view: StoreView,
-  services: readonly Service[],
-  mount: Mount,
-): ProjectFiles | undefined {
+function lastFilesOf(view: StoreView, services: readonly Service[], mount: Mount): ProjectFiles | undefined {
   const all = services.flatMap((service) => filesOf(view, service, mount) ?? []);
   // `shoal rollback` undoes the files of the services that it leaves, too.
   const first = Math.max(0, ...all.flatMap(({ number, isRestored }) => (isRestored ? number : [])));
@@ -49,21 +121,21 @@ function filesOf(view: StoreView, service: Service, mount: Mount): ProjectFiles 
   const { specVersion, deployment: number = Number.POSITIVE_INFINITY } = since;
   const rollback = lastRollbackTo(view, service, mount);
   if (rollback === undefined || rollback.number < number)
-    return { service, image, version: specVersion, number, isRestored: false };
+    return { image, version: specVersion, number, isRestored: false };
   const deployed = revisions.filter(
     (each) =>
       (each.deployment ?? 0) <= (rollback.spec.restores ?? 0) &&
       !writerOf(view, service, each)?.spec.restores,
   );
   const version = firstOfLastRun(deployed, mount, image)?.specVersion ?? 0;
-  return { service, image, version, number: rollback.number, isRestored: true };
+  return { image, version, number: rollback.number, isRestored: true };
 }
 
 /** A step that a failed deployment leaves to finish needs its new files, and so does a service that runs only in its new version. */
 function needsNewFiles(view: StoreView, service: Service): boolean {
   const writer = writerOf(view, service, view.revisionsOf(service.id).at(-1));
   const entry = writer?.status.changed.find(({ serviceId }) => serviceId === service.id);
-  return Boolean(entry?.holdsFiles || (entry?.isKept && entry.hasRun));
+  return Boolean(entry?.isDeferred || (entry?.isKept && entry.hasRun));
 }
 
 /** Returns the last `shoal rollback` that is in effect, and wants the files that a service has. */
