@@ -37,8 +37,8 @@ export function checkPublishedPorts(
   if (message !== undefined) throw invalid(message);
 }
 
-/** The published ports of all services, as allocated. */
-export function readPorts(view: StoreView): PortBook {
+/** The published ports of all services, as allocated, except those of the `released` ones. */
+export function readPorts(view: StoreView, released: ReadonlySet<ServiceId> = new Set()): PortBook {
   const { httpPort, httpsPort } = swarmSettingsOf(view.cluster?.spec);
   const loopback = [...view.services.all()].flatMap(({ spec }) => settingsOf(spec).loopbackPorts ?? []);
   const reserved = [
@@ -48,7 +48,8 @@ export function readPorts(view: StoreView): PortBook {
     ...loopback.map((port) => port.publishedPort),
   ];
   const book = new PortBook(reserved);
-  for (const service of view.services.all()) book.record(service, service.endpoint?.ports ?? []);
+  for (const service of view.services.all())
+    if (!released.has(service.id)) book.record(service, service.endpoint?.ports ?? []);
   return book;
 }
 

@@ -1,9 +1,10 @@
-import type { NetworkId } from '#proto/types/ids.ts';
+import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { Endpoint, Service, VirtualIp } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { Controller, Scope, Usage } from '../orchestrator/controller.ts';
-import { balancedNetworksOf } from '../orchestrator/endpoints.ts';
+import { balancedNetworksOf, withoutAwaitedPorts } from '../orchestrator/endpoints.ts';
+import { servicesOfStack, stackOf } from '../orchestrator/stacks.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { AddressBook } from './address-book.ts';
@@ -29,10 +30,17 @@ export const serviceAllocator: Controller = {
   },
 };
 
-/** Services without an endpoint are checked in every pass: an address or a port may have become free. */
-function servicesToCheck({ services }: StoreView, scope: Scope): Iterable<Service> {
+/**
+ * Services without an endpoint are checked in every pass: an address or a port may have become free. The ports of a removed
+ * service pass to another of its stack in the same transaction, so that they are never closed.
+ */
+function servicesToCheck(view: StoreView, scope: Scope): Iterable<Service> {
+  const { services } = view;
   const ids = new Set([...services.withoutEndpoint()].map(({ id }) => id)).union(scope.services);
-  return [...ids].sort().flatMap((id) => services.get(id) ?? []);
+  const due = [...ids].sort().flatMap((id) => services.get(id) ?? []);
+  const removed = due.filter(({ pendingDelete, endpoint }) => pendingDelete && endpoint?.ports.length);
+  const stacks = new Set(removed.flatMap((service) => stackOf(service) ?? []));
+  return new Set([...removed, ...due, ...[...stacks].flatMap((stack) => servicesOfStack(view, stack))]);
 }
 
 /** Why a service has no endpoint yet; undefined if it has one. */
@@ -46,6 +54,7 @@ export function whyNoEndpoint(view: StoreView, service: Service, usage: Usage): 
 class Endpoints {
   readonly #view: StoreView;
   readonly #addresses: AddressBook;
+  readonly #released = new Set<ServiceId>();
   #ports: ReturnType<typeof readPorts> | undefined;
 
   constructor(view: StoreView, usage: Usage) {
@@ -59,7 +68,10 @@ class Endpoints {
    */
   choose(service: Service): Endpoint | string | undefined {
     // A service that is being removed gives up its ports at once, but keeps its addresses until its last task is gone.
-    if (service.pendingDelete) return service.endpoint && { ...service.endpoint, ports: [] };
+    if (service.pendingDelete) {
+      if (service.endpoint?.ports.length) this.#released.add(service.id);
+      return service.endpoint && { ...service.endpoint, ports: [] };
+    }
     const ports = this.#choosePorts(service);
     if (typeof ports === 'string') return ports;
     const mode = service.spec.endpoint?.mode ?? 'vip';
@@ -72,8 +84,8 @@ class Endpoints {
   /** Reads the ports of all services only if this service publishes ports. */
   #choosePorts(service: Service): readonly PortConfig[] | string {
     if (!service.spec.endpoint?.ports?.length) return [];
-    this.#ports ??= readPorts(this.#view);
-    return choosePorts(this.#ports, service);
+    this.#ports ??= readPorts(this.#view, this.#released);
+    return choosePorts(this.#ports, withoutAwaitedPorts(this.#view, service));
   }
 
   #chooseVips(service: Service): VirtualIp[] | string {

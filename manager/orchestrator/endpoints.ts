@@ -2,6 +2,7 @@ import { areOfOneProject } from '#proto/types/access/owners.ts';
 import type { Network, Service } from '#proto/types/objects.ts';
 import { networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
+import { leavingServices, stackOf } from './stacks.ts';
 
 /* Compares the endpoint of a service with its spec. The allocator keeps the old endpoint until it can give all that the spec needs. */
 
@@ -15,8 +16,40 @@ export interface EndpointWait {
 /** Returns the published port or virtual IP that a service waits for. */
 export function endpointWaitOf(view: StoreView, service: Service): EndpointWait | undefined {
   if (service.pendingDelete) return undefined;
-  const ports = unallocatedPortsOf(service);
+  const ports = unallocatedPortsOf(withoutAwaitedPorts(view, service));
   return takenPortOf(view, service, ports) ?? missingVipOf(view, service) ?? missingPortOf(ports);
+}
+
+/**
+ * Whether a service that leaves its stack keeps its published ports until the deployment has succeeded, although `spec` has them,
+ * as after a renaming. The two then run at once, as the tasks of a start-first update do.
+ */
+export function keepsPortsFor(leaving: Service, spec: ServiceSpec): boolean {
+  const wanted = spec.endpoint?.ports ?? [];
+  const held = leaving.spec.endpoint?.ports ?? [];
+  const isTakenOnHost = (a: PortConfig, others: readonly PortConfig[]): boolean =>
+    a.publishMode === 'host' && others.some((b) => isSamePort(a, b));
+  return (
+    spec.update?.order === 'start-first' &&
+    !leaving.pendingDelete &&
+    !wanted.some((port) => isTakenOnHost(port, held)) &&
+    !held.some((port) => isTakenOnHost(port, wanted))
+  );
+}
+
+/** Returns a service without the ports that it gets only at the end of its deployment. */
+export function withoutAwaitedPorts(view: StoreView, service: Service): Service {
+  const { spec } = service;
+  if (!spec.endpoint?.ports?.length) return service;
+  const held = view.deployments
+    .unfinishedOf(stackOf(service) ?? '')
+    .filter(({ status }) => status.changed.some(({ serviceId }) => serviceId === service.id))
+    .flatMap((deployment) => leavingServices(view, deployment))
+    .filter((leaving) => leaving.id !== service.id && keepsPortsFor(leaving, spec))
+    .flatMap(({ endpoint }) => endpoint?.ports ?? []);
+  if (held.length === 0) return service;
+  const ports = spec.endpoint.ports.filter((port) => !held.some((other) => isSamePort(port, other)));
+  return { ...service, spec: { ...spec, endpoint: { ...spec.endpoint, ports } } };
 }
 
 /** Compares keys, because a range can have thousands of ports. Any number suits a port for which the spec names none. */

@@ -3,7 +3,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import { allJoinersOf } from '../../orchestrator/dependencies/partners.ts';
-import { isSamePort, portsConflict } from '../../orchestrator/endpoints.ts';
+import { isSamePort, keepsPortsFor, portsConflict } from '../../orchestrator/endpoints.ts';
 import { type RouteBook, routesOfOthers } from '../../orchestrator/routes/book.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
@@ -96,9 +96,9 @@ export function isPublishedBy(specs: readonly ServiceSpec[], port: PortConfig): 
  * that shares the other one's namespaces start once more in those of its new task.
  */
 export function mustMakeWay(view: StoreView, leaving: Service, spec: ServiceSpec): boolean {
-  return (
-    replacesHostOf(view, leaving, spec) || takesFrom(leaving, spec, view.services.byName(spec.name)?.spec)
-  );
+  const present = view.services.byName(spec.name)?.spec;
+  const takes = keepsPortsFor(leaving, spec) ? takesVolume : takesFrom;
+  return replacesHostOf(view, leaving, spec) || takes(leaving, spec, present);
 }
 
 /**
@@ -116,14 +116,21 @@ export function hindersRollback(
     deployment.status.stage !== 'going-back' &&
     entry &&
     interferenceWith(view, deployment, entry) === 'rolled-back';
-  return isAhead ? takesFrom(service, before, written) : mustMakeWay(view, service, before);
+  if (isAhead) return takesFrom(service, before, written);
+  return (
+    replacesHostOf(view, service, before) ||
+    takesFrom(service, before, view.services.byName(before.name)?.spec)
+  );
 }
 
 /** Whether `spec` adds to `present` a port or a writable volume that another service has. */
 function takesFrom(leaving: Service, spec: ServiceSpec, present: ServiceSpec | undefined): boolean {
   const isNewPort = (port: PortConfig): boolean =>
     isPublishedBy([spec], port) && !isPublishedBy(present ? [present] : [], port);
-  if (portsOf(leaving.spec).some(isNewPort)) return true;
+  return portsOf(leaving.spec).some(isNewPort) || takesVolume(leaving, spec, present);
+}
+
+function takesVolume(leaving: Service, spec: ServiceSpec, present: ServiceSpec | undefined): boolean {
   const added = volumesOf(spec).filter(
     ({ source }) => !volumesOf(present).some((had) => had.source === source),
   );

@@ -69,7 +69,10 @@ export function planWrites(input: StepInput, members: Members): Step | Cause | u
     return {
       message: `the present specs take more than ${BEFORE_BYTES_MAX} bytes, too many to roll back to: change fewer services at once`,
     };
-  const releases = portReleases(servicesOfStack(view, deployment.stack), specs);
+  // The allocator passes on the ports of a service when it is removed.
+  const leaving = leavingServices(view, deployment);
+  const staying = servicesOfStack(view, deployment.stack).filter((each) => !leaving.includes(each));
+  const releases = portReleases(staying, specs);
   return {
     status: { ...deployment.status, changed },
     changes: [...releases, ...writes.flatMap(({ changes }) => changes)],
