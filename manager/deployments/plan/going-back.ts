@@ -1,7 +1,9 @@
 import { AUTOMATIC } from '#proto/types/access/audit.ts';
+import { secondWriterText } from '#proto/types/dangers.ts';
 import type { ChangedService, DeploymentStatus } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { Service, UpdateStatus } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { peerDownText } from '../../orchestrator/dependencies/peers.ts';
@@ -117,7 +119,8 @@ export function restoreService(input: StepInput, given: ChangedService, surround
     : (whyUnwritable(input, before, surroundings) ?? whyHeldByFirstStart(input, before));
   if (refusal !== undefined) return left(entry, `service ${name} cannot be rolled back: ${refusal}`);
   const service = presentService(view, entry.serviceId);
-  if (service !== undefined) return restorePresent(input, entry, service, before);
+  if (service !== undefined)
+    return restorePresent(input, entry, service, withLaterScale(input, entry, service, before));
   const serviceId = deriveId<'service'>(`${deployment.id}/${deployment.number}/${name}/again`);
   const changes = specWriteChanges(serviceId, before, {
     deployment: deployment.number,
@@ -127,6 +130,21 @@ export function restoreService(input: StepInput, given: ChangedService, surround
     withoutRun: true,
   });
   return { entry: { ...entry, serviceId, action: 'update' }, changes };
+}
+
+/** Returns the old spec with the replicas that a user has set since the deployment wrote the service, if its data allows them. */
+function withLaterScale(
+  { deployment }: StepInput,
+  entry: ChangedService,
+  { spec: { mode } }: Service,
+  before: ServiceSpec,
+): ServiceSpec {
+  const written = entry.isPending
+    ? undefined
+    : deployment.spec.services.find(({ name }) => name === entry.name);
+  if (written === undefined || mode.kind !== 'replicated' || sameValue(mode, written.mode)) return before;
+  const scaled = { ...before, mode };
+  return secondWriterText({ spec: before }, scaled) === undefined ? scaled : before;
 }
 
 function restorePresent(

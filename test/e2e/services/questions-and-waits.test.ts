@@ -123,9 +123,9 @@ releaseTest(
 
       write(`ports: ['15432:5432'], deploy: {replicas: 2}`);
       const [port, writer] = ['danger database-port:db?', 'danger second-writer:db?'];
-      t.is((await answer(deploy, { [writer]: 'yes', [port]: 'y' })).code, 1);
+      t.is((await answer(deploy, { [port]: 'yes', [writer]: 'y' })).code, 1);
       t.deepEqual(await replicas(), ['1']);
-      t.is((await answer(`${deploy} --detach`, { [writer]: 'yes', [port]: 'yes' })).code, 0);
+      t.is((await answer(`${deploy} --detach`, { [port]: 'yes', [writer]: 'yes' })).code, 0);
       await waitFor('the service has two replicas', async () => (await replicas())[0] === '2');
     });
   },

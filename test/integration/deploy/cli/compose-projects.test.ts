@@ -66,6 +66,8 @@ releaseTest(
       await using lab = await StackLab.open();
       const containers = decodeStackRequest(name, stack).services.map(({ task }) => task.container);
       for (const { image } of containers) lab.api.images.known.set(image, DIGEST);
+      // The only external network of the projects.
+      await lab.api.call('POST', '/networks/create', { Name: 'proxy', Driver: 'overlay' });
       const first = unacceptedOf((await lab.plan(stack, name)).Dangers);
       t.deepEqual(
         first.filter((each) => !each.startsWith('database-port:')),

@@ -274,3 +274,14 @@ test('a port that another service has taken, or a removed secret, ends the deplo
     [TaskState.Running],
   );
 });
+
+test('a rollback keeps the replicas that a user has set during the deployment', (t) => {
+  const sim = deployed(spec('web:1'), spec('api:1'));
+  sim.submit([spec('web:2'), spec('api:2', { replicas: 2 })], { observeMs: 60_000 });
+  sim.advance(1_000);
+  sim.commit([
+    { kind: 'putService', service: { id: sim.idOf('web'), spec: spec('web:2', { replicas: 3 }) } },
+  ]);
+  sim.abort();
+  t.deepEqual([sim.finish(), sim.images()], ['aborted', 'api:1 web:1 web:1 web:1']);
+});
