@@ -179,6 +179,8 @@ soakOrRound(
       await createLoadedWeb(cluster, [
         ...['--label', `shoal.http.host=${HOST}`, '--update-monitor', '1s', '--restart-delay', '0s'],
         ...[`--mount=type=bind,source=${executions},target=/executions`, '--env=EXECUTIONS=/executions'],
+        // All nodes of this machine see the same file.
+        '--label=shoal.host-folder.follow=false',
       ]);
       const other = ['--name', 'other', '--label', 'shoal.http.host=other.test', 'web:1'];
       await cluster.docker('m1', 'service', 'create', '-d', ...other);

@@ -46,8 +46,9 @@ async function taskIds(service: string): Promise<string[]> {
 test.serial(
   'split volume: a deployment leaves it, the status names it, and a merge gives all replicas all files',
   async (t) => {
+    const apart = fileOf('split', 'files', { replicas: 2, labels: { 'shoal.volume.shared': 'false' } });
+    await lab.docker('m1', 'stack', 'deploy', '--detach', '-c', apart, 'split');
     const file = fileOf('split', 'files', { replicas: 2 });
-    await lab.docker('m1', 'stack', 'deploy', '--detach', '-c', file, 'split');
     for (const slot of [1, 2]) {
       const { node, container } = await lab.running('split_web', slot);
       await lab.docker(
