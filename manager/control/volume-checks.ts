@@ -8,6 +8,7 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
+import { isLocalDriver } from '#proto/types/volumes/driver-options.ts';
 import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
 import { isNamedFolder, type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -53,11 +54,12 @@ function dumpWarnings({ source, volume }: NamedMount): string[] {
   return reason === undefined ? [] : [`volume ${source}: ${reason}`];
 }
 
+/** The preparation gives a name to the anonymous volumes that are plain directories. */
 function anonymousWarnings({ name, mode }: ServiceSpec, { source, target, volume = {} }: Mount): string[] {
-  if (source || !volumeSettingsOf(volume).follows) return [];
+  if (source || isLocalDriver(volume.driver?.name) || !volumeSettingsOf(volume).follows) return [];
   const example = mode.kind === 'replicated' && mode.replicas > 1 ? 'data-{{.Task.Slot}}' : 'data';
   return [
-    `service ${name}: the volume at ${target} is anonymous, so every update or restart replaces it by an empty one. To keep its data, give it a name, such as ${example}; for scratch files, give it the label ${NOT_FOLLOWED}`,
+    `service ${name}: the plugin's volume at ${target} is anonymous, so every update or restart replaces it by an empty one. To keep its data, give it a name, such as ${example}; for scratch files, give it the label ${NOT_FOLLOWED}`,
   ];
 }
 

@@ -3,6 +3,7 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec, type UpdateConfig } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { mountsNothing } from '#proto/types/volumes/driver-options.ts';
 import { derivedVolumeName, isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
 import { imageOf } from './image-volumes.ts';
 import type { SpecsRequest } from './request.ts';
@@ -70,7 +71,9 @@ export function pathOf({ target }: Mount): string {
 }
 
 function isUnnamed({ type, source, readOnly, volume }: Mount): boolean {
-  return type === 'volume' && !source && !readOnly && !volume?.driver && volumeSettingsOf(volume).follows;
+  // Docker's client sends an empty driver with any option of a volume.
+  const isFolder = mountsNothing(volume?.driver?.name, volume?.driver?.options ?? {});
+  return type === 'volume' && !source && !readOnly && isFolder && volumeSettingsOf(volume).follows;
 }
 
 function stoppingFirst(config: UpdateConfig): UpdateConfig {

@@ -112,6 +112,15 @@ test('a removed mount stays only if the image declares its path, with a warning'
   );
 });
 
+test('an anonymous volume with the empty driver of --mount volume-nocopy gets a name', async (t) => {
+  await using lab = await openLab();
+  await send(
+    lab,
+    db({ Mounts: [{ Type: 'volume', Target: '/data', VolumeOptions: { NoCopy: true, DriverConfig: {} } }] }),
+  );
+  t.is([...lab.view.volumes.all()].filter(({ data }) => data?.nodeId).length, 1);
+});
+
 test('the order start-first does not give the volume of an image two writers', async (t) => {
   await using lab = await openLab();
   declare(lab, '/data');
