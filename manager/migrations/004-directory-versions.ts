@@ -1,7 +1,8 @@
 import type { Deployment, DirectoryVersion } from '#proto/types/deployment.ts';
 import type { Revision, Service } from '#proto/types/objects.ts';
-import type { Mount } from '#proto/types/specs.ts';
-import { filesImageAt, filesMountsOf, isSamePath } from '#proto/types/volumes/mounted-images.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { Mount, TaskSpec } from '#proto/types/specs.ts';
+import { filesMountsOf } from '#proto/types/volumes/mounted-images.ts';
 import type { Volume, VolumeFiles } from '#proto/types/volumes/volume.ts';
 import { servicesOfStack, stackOf } from '../orchestrator/stacks.ts';
 import {
@@ -172,4 +173,13 @@ function writerOf(view: StoreView, service: Service, revision: Revision | undefi
 
 function goesBack(deployment: Deployment | undefined): boolean {
   return deployment?.status.stage === 'going-back';
+}
+
+function isSamePath(a: Mount, b: Mount): boolean {
+  return a.source === b.source && a.volume?.subpath === b.volume?.subpath;
+}
+
+/** Returns the image of a project's files that a spec has for the same path of the same volume as `mount`. */
+function filesImageAt({ container }: TaskSpec, mount: Mount): string | undefined {
+  return volumeSettingsOf(container.mounts?.find((each) => isSamePath(each, mount))?.volume).filesImage;
 }

@@ -80,6 +80,7 @@ function changedVolume(input: StepInput, volume: Volume): Volume | undefined {
 
 /** Returns the services that delay the change of the directories which a spec mounts, or else of any directory. */
 export function awaitedReaders(input: StepInput, spec?: ServiceSpec): Reader[] {
+  if (input.deployment.status.filesBefore === undefined) return [];
   return directoriesOf(input.view, input.deployment)
     .filter((volume) => spec === undefined || mountsVolume(spec, volume))
     .flatMap((volume) => readersOf(input, volume));

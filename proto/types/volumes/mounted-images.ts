@@ -23,12 +23,3 @@ export function authForMounted(
 export function filesMountsOf({ container: { mounts = [] } }: TaskSpec): Mount[] {
   return mounts.filter(({ volume }) => volumeSettingsOf(volume).filesImage !== undefined);
 }
-
-export function isSamePath(a: Mount, b: Mount): boolean {
-  return a.source === b.source && a.volume?.subpath === b.volume?.subpath;
-}
-
-/** Returns the image of a project's files that a spec has for the same path of the same volume as `mount`. */
-export function filesImageAt({ container }: TaskSpec, mount: Mount): string | undefined {
-  return volumeSettingsOf(container.mounts?.find((each) => isSamePath(each, mount))?.volume).filesImage;
-}

@@ -318,6 +318,30 @@ test.serial(
     }),
 );
 
+test.serial('folders: a cron job ends its run with the files that it began with', (t) =>
+  withProject(t, 'cron', async (project, cluster) => {
+    const script = 'touch /app/begun; until [ -e /app/go ]; do sleep 0.1; done; cp /app/code /app/seen';
+    const volumes = ['./app:/app'];
+    const deploy = { mode: 'replicated-job', labels: { 'shoal.schedule': '@yearly' } };
+    const job = { image: 'web:1', command: ['sh', '-c', script], volumes, deploy };
+    const services = { job, web: { ...IDLE, deploy: QUICK, volumes } };
+    project.write({ 'app/code': '1', 'compose.yaml': JSON.stringify({ services }) });
+    await project.deploy();
+    await cluster.docker('m1', 'service', 'update', '--force', '--detach', 'cron_job');
+    await waitFor('the run', async () => (await project.run('web', 'ls /app')).includes('begun'));
+    project.write({ 'app/code': '2' });
+    const deployed = project.deploy();
+    await waitFor('the wait for the run', async () =>
+      JSON.stringify(await cluster.get('m1', '/shoal/stacks/cron/deployments/last')).includes(
+        'waits for cron_job',
+      ),
+    );
+    await project.run('web', 'touch /app/go');
+    await deployed;
+    t.is(await project.run('web', 'cat /app/seen /app/code'), '12');
+  }),
+);
+
 test.serial('folders: a mounted directory that the checkout lacks keeps its files inside another one', (t) =>
   withProject(t, 'nested', async (project) => {
     project.mount({ web: ['./app:/app'], part: ['./app/part:/part'] });
