@@ -36,6 +36,7 @@ export type RunInfo = Pick<
   | 'openPorts'
   | 'oomKill'
   | 'hasListened'
+  | 'hasWrittenFiles'
   | 'error'
   | 'fault'
 >;
@@ -75,6 +76,8 @@ export interface TaskController {
   setPreStop?(label: string): void;
   /** Replaces what the task may connect to, also while it runs. */
   setReach?(reach: Reach): void;
+  /** Replaces the task from which `start` takes files over. */
+  setPredecessor?(predecessor: AssignedTask['predecessor']): void;
   /** Makes the task refuse connections from its start on. */
   startClosed?(): void;
   /** Replaces the rules of `start` and `wait`, also during these calls. */

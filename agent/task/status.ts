@@ -59,7 +59,16 @@ export function waitingStatus(
 /** Returns the status of a running task with what can change while it runs; `status` itself if nothing has. */
 export function refreshedStatus(
   status: TaskStatus,
-  { meshAddr, imagePorts, openPorts, oomKill, hasListened, error, fault }: Partial<TaskStatus>,
+  {
+    meshAddr,
+    imagePorts,
+    openPorts,
+    oomKill,
+    hasListened,
+    hasWrittenFiles,
+    error,
+    fault,
+  }: Partial<TaskStatus>,
 ): TaskStatus {
   const next = {
     ...waitingStatus(status, error, fault),
@@ -68,6 +77,7 @@ export function refreshedStatus(
     ...(openPorts && { openPorts }),
     ...(oomKill && { oomKill }),
     ...(hasListened && { hasListened }),
+    ...(hasWrittenFiles && { hasWrittenFiles }),
   };
   return sameValue(next, status) ? status : next;
 }

@@ -102,6 +102,7 @@ export class TaskManager implements AsyncDisposable {
     this.#modules.controller.routes?.set(this.#task.routePorts);
     if (this.#task.preStop !== undefined) this.#modules.controller.setPreStop?.(this.#task.preStop);
     if (this.#task.reach !== undefined) this.#modules.controller.setReach?.(this.#task.reach);
+    this.#modules.controller.setPredecessor?.(this.#task.predecessor);
     this.#modules.controller.setLifecycle?.(this.#task.lifecycle);
     if (this.#task.desired >= TaskState.Shutdown) this.#leavingSinceMs ??= this.#modules.clock.monotonicMs();
   }

@@ -60,6 +60,7 @@ export class VolumeGate {
       remove: (signal) => controller.remove(signal).then(() => void this.#tasks.delete(task.id)),
       setPreStop: (label) => controller.setPreStop?.(label),
       setReach: (reach) => controller.setReach?.(reach),
+      setPredecessor: (predecessor) => controller.setPredecessor?.(predecessor),
       setLifecycle: (lifecycle) => controller.setLifecycle?.(lifecycle),
       phase: () => controller.phase(),
       info: () => controller.info(),

@@ -112,7 +112,13 @@ function planRestart(state: ServiceState, nowMs: number): LifecyclePlan {
   };
   const changes: Change[] = [
     { kind: 'putService', service: { id, spec: { ...spec, task } } },
-    { kind: 'annotateSpec', serviceId: id, update, ...(deployment !== undefined && { deployment }) },
+    {
+      kind: 'annotateSpec',
+      serviceId: id,
+      update,
+      isRestart: true,
+      ...(deployment !== undefined && { deployment }),
+    },
   ];
   const notes = [...downtimeOf(state), ...joinerNotes(state, 'restarts too')];
   return { action: 'restart', changes, notes, risks: risksOf(state) };

@@ -1,3 +1,4 @@
+import { holderOf, inheritanceOf, mayInherit } from './inheritance.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network, Service, Task } from '#proto/types/objects.ts';
@@ -65,15 +66,22 @@ function history(state: ServiceState, nowMs: number): Change[] {
 
 /**
  * Whether other controllers still need an ended task: the last task of a slot without active tasks, from which the
- * restart policy decides; one in whose namespaces a task still runs; or a failure that counts against a running update.
+ * restart policy decides; one in whose namespaces a task still runs; one whose files a successor may
+ * take over; or a failure that counts against a running update.
  */
 function isStillNeeded(state: ServiceState, slot: Slot, task: Task, nowMs: number): boolean {
   if (activeOf(slot).length === 0 && newestOf(slot) === task) return true;
-  if (isStillJoined(state.view, state.service, task)) return true;
+  if (isStillJoined(state.view, state.service, task) || hasFilesToPass(state, slot, task)) return true;
   const status = state.service.update;
   if (status?.state !== 'updating' && status?.state !== 'rollback_started') return false;
   const policy = updatePolicy(state, status, nowMs);
   return slot.tasks.find((other) => isFailure(state, policy, other, nowMs)) === task;
+}
+
+function hasFilesToPass({ view, service }: ServiceState, slot: Slot, task: Task): boolean {
+  if (!mayInherit(view, service) || holderOf(view, task)?.id !== task.id) return false;
+  const active = activeOf(slot);
+  return active.length === 0 || active.some((next) => inheritanceOf(view, next) !== undefined);
 }
 
 /** Removes tasks whose service no longer exists. */

@@ -16,6 +16,7 @@ import {
 import { runningSinceMs } from '#scheduler/slots.ts';
 import type { Plan, ReconcileContext } from './controller.ts';
 import { partnersOf } from './dependencies/partners.ts';
+import { hasOwnData } from './inheritance.ts';
 import { writtenDataOf } from './lifecycle.ts';
 import { EMPTY_PLAN, waitUntil } from './plans.ts';
 import { isStep } from './roles.ts';
@@ -24,7 +25,6 @@ import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import { stackOf } from './stacks.ts';
 import { successorTask } from './succession.ts';
 import type { Progress } from './update-progress.ts';
-import { boundVolumesOf } from './volumes/bindings.ts';
 import { pinOf } from './volumes/pins.ts';
 import { groupPinOf } from './volumes/spec-groups.ts';
 
@@ -110,14 +110,14 @@ function mayRebalanceAtMs({ state, config }: Progress): number {
   return Math.max(...state.slots.map(sinceMs)) + config.monitorNs / NS_PER_MS;
 }
 
-/** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data, and those that share namespaces stay. */
+/** Returns the slots whose tasks should move now. A task stays with its volumes and written files, and those that share namespaces stay. */
 function slotsToMove(progress: Progress, sources: readonly NodeId[]): Slot[] {
   const { slots, view } = progress.state;
   const moving = new Set<Slot>();
   for (const nodeId of sources) {
     const mayMove = (slot: Slot): boolean =>
       newestOf(slot).nodeId === nodeId &&
-      boundVolumesOf(view, newestOf(slot)).length === 0 &&
+      !hasOwnData(view, newestOf(slot)) &&
       partnersOf(view, newestOf(slot)).length === 0;
     const slot = slots.findLast((each) => !moving.has(each) && mayMove(each));
     if (slot !== undefined) moving.add(slot);

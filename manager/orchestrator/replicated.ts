@@ -4,11 +4,11 @@ import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
+import { hasOwnData } from './inheritance.ts';
 import { currentUpdateOf, type ServiceState } from './service-state.ts';
 import { activeOf, isRunning, isVacant, newestOf, type Slot } from './slots.ts';
 import { isLostStep } from './steps.ts';
 import { replacementTask } from './succession.ts';
-import { boundVolumesOf } from './volumes/bindings.ts';
 
 /**
  * Gives each replicated service as many slots as it has replicas. Fills slots whose task was shut down, for example because
@@ -82,13 +82,13 @@ function firstTasks(state: ServiceState, count: number): Change[] {
 
 /**
  * Slots to remove when a service is scaled down: first those without a running task, then those on the nodes with most
- * tasks of the service, then those with the highest number. Slots that are bound to a volume come last, by number alone, so
+ * tasks of the service, then those with the highest number. Slots with a bound volume or a written file come last, by number alone, so
  * that the remaining slots keep their data.
  */
 function slotsToRemove({ slots, view }: ServiceState, count: number): Slot[] {
   const slotsOn = new Map<NodeId, number>();
   const ranked = slots.map((slot) => {
-    if (boundVolumesOf(view, newestOf(slot)).length > 0) return { slot, rank: 0 };
+    if (hasOwnData(view, newestOf(slot))) return { slot, rank: 0 };
     const node = slot.tasks.find(isRunning)?.nodeId;
     if (node === undefined) return { slot, rank: slots.length + 1 };
     // The rank of a slot is its number among the slots on its node. Removing the highest ranks first evens out the

@@ -1,3 +1,4 @@
+import { inheritedFilesPinOf } from './inherited-pins.ts';
 import { assert } from '#proto/base/assert.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -28,7 +29,7 @@ export const scheduleController: Controller = {
   plan(view, { nowMs, scope, usage }) {
     const pending = pendingTasks(view, scope.services).filter((task) => !awaitsRecords(view, task));
     if (pending.length === 0) return EMPTY_PLAN;
-    const { free, pins, held } = applyPins(view, pending);
+    const { free, pins, held } = applyPins(view, pending, nowMs);
     const loads = new NodeLoads(view.nodes.all(), usage, view.memoryEstimates);
     const { placed, waiting } = place(view, free, loads, nowMs, pins);
     const changes = [...held, ...waiting]
@@ -49,11 +50,12 @@ function awaitsRecords(view: StoreView, task: Task): boolean {
 function applyPins(
   view: StoreView,
   pending: readonly Task[],
+  nowMs: number,
 ): { free: Task[]; pins: Map<TaskId, Pin>; held: Placement['waiting'] } {
   const [free, pins] = [[] as Task[], new Map<TaskId, Pin>()];
   const held: { task: Task; reason: string }[] = [];
   for (const task of pending) {
-    const pin = withJoins(view, task, pinOf(view, task)) ?? groupPinOf(view, task);
+    const pin = withJoins(view, task, pinOf(view, task)) ?? groupPinOf(view, task) ?? inheritedFilesPinOf(view, task, nowMs);
     if (typeof pin === 'string') held.push({ task, reason: pin });
     else free.push(task);
     if (typeof pin === 'object') pins.set(task.id, pin);

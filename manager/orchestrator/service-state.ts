@@ -18,6 +18,7 @@ import { settingsOfTask } from './dependencies/joins.ts';
 import { leavesWithHost } from './dependencies/lost-hosts.ts';
 import { isWrittenInOrder } from './dependencies/origin.ts';
 import { partnerVolumeOf } from './dependencies/partners.ts';
+import { writtenFilesNodeOf } from './inheritance.ts';
 import { type PlacementCheck, serviceCheckOf } from './placement.ts';
 import { isByRole, isServer } from './roles.ts';
 import { decodeSlot, endedByItself, groupBySlot, isGone, lastToLeave, newestOf, type Slot } from './slots.ts';
@@ -153,6 +154,9 @@ export class ServiceState {
 
   hasDataOn(node: Node, slot: SlotKey, specVersion: number | undefined): boolean {
     if (tiedNodeOf(this.service.spec) === node.id) return true;
+    const replica = { serviceId: this.service.id, slot: Number(slot) };
+    if (!this.isGlobal && writtenFilesNodeOf(this.view, replica) === node.id && this.suits(node, specVersion))
+      return true;
     return this.hasVolumes && this.volumesOf(slot, specVersion).some(({ data }) => data?.nodeId === node.id);
   }
 

@@ -140,6 +140,8 @@ export type Change =
       readonly deployment?: number;
       /** The author of the revision, instead of the transaction's. */
       readonly author?: string;
+      /** See `Revision.isRestart`. */
+      readonly isRestart?: boolean;
       /** The spec of a job starts no run. */
       readonly withoutRun?: boolean;
       /** The status of the update to the new spec. The store sets its targetVersion. */

@@ -131,6 +131,7 @@ const bodies: Bodies<Kind> = {
     deployment: optional(uint64),
     author: optional(text),
     withoutRun: optional(flag),
+    isRestart: optional(flag),
     update: optional(updateStatus),
   }),
   scaleService: messageConverter('scale service', { serviceId, replicas: uint64, reason: text }),

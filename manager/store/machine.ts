@@ -217,7 +217,14 @@ function hashed(table: TableName, row: object): object {
   if (table === 'task')
     return {
       ...row,
-      status: { ...(row as Task).status, fault: undefined, openPorts: undefined, oomKill: undefined },
+      status: {
+        ...(row as Task).status,
+        fault: undefined,
+        openPorts: undefined,
+        oomKill: undefined,
+        hasListened: undefined,
+        hasWrittenFiles: undefined,
+      },
     };
   if (table === 'service') {
     const { update } = row as Service;
@@ -267,7 +274,7 @@ function hashed(table: TableName, row: object): object {
     const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };
     return { ...row, status: { ...status, changed, movedPorts: undefined, ...ofFiles } };
   }
-  return table === 'revision' ? { ...row, author: undefined, verdict: undefined } : row;
+  return table === 'revision' ? { ...row, author: undefined, verdict: undefined, isRestart: undefined } : row;
 }
 
 /** Sorts the keys of objects for JSON.stringify; arrays keep their order. */

@@ -227,4 +227,5 @@ export const revision = rowConverter<Revision, wire.Revision>('revision', {
   verdict: optional(verdict),
   deployment: optional(uint64),
   author: optional(text),
+  isRestart: optional(flag),
 });

@@ -60,6 +60,7 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   openPorts: optional(optionalTextList),
   oomKill: optional(oomKill),
   hasListened: optional(flag),
+  hasWrittenFiles: optional(flag),
   writes: optional(
     optionalList(messageConverter<MountWrite, wire.MountWrite>('mount', { target: text, wasEmpty: flag })),
   ),

@@ -58,6 +58,8 @@ export interface AssignedTask {
   readonly preStop?: string;
   /** The task continues with the data of one that was healthy. Counts only when its container is created. */
   readonly replacesHealthy?: boolean;
+  /** Counts only when the task's container is started. */
+  readonly predecessor?: Predecessor;
   /** The host name of the task's slot. Counts only when its container is created. */
   readonly hostname?: string;
   /** Absent for Docker's priority. Counts only when the task's container is created. */
@@ -70,6 +72,17 @@ export interface AssignedTask {
   readonly lifecycle?: TaskLifecycle;
   /** If absent, as after the removal of the service, the last value stays. */
   readonly reach?: Reach;
+}
+
+/** The earlier task of a slot whose container has files for the next. Writable bound files always pass on. */
+export interface Predecessor {
+  readonly taskId: TaskId;
+  /** The new task keeps the writable layer. */
+  readonly isRestart?: boolean;
+  /** The paths at which the data comes from an anonymous volume, or returns to one. */
+  readonly volumePaths?: readonly string[];
+  /** The name of the predecessor's node, if the predecessor has changed bound files. */
+  readonly writtenFilesOn?: string;
 }
 
 /** The classes of tasks that yield to others: those without data, and those of a stack that expires. */

@@ -12,6 +12,11 @@ export function effectiveOriginOf({ origin }: SecretOrConfigReference): FileOrig
   return origin && (origin.writable || isPrivate(origin)) ? origin : undefined;
 }
 
+/** Returns the paths of the project's files that the tasks of a spec may change. */
+export function writableFilesOf({ task }: Pick<ServiceSpec, 'task'>): string[] {
+  return (task.container.configs ?? []).flatMap(({ origin, target }) => (origin?.writable && target?.name) || []);
+}
+
 /** `before` is the stored reference with the same target. */
 type OriginChoice = (
   reference: SecretOrConfigReference,

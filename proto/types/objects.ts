@@ -326,6 +326,8 @@ export interface Revision extends Stored {
   readonly verdict?: Verdict;
   /** Number of the stack deployment that wrote this spec, from 1. Changes in quick succession form one deployment. */
   readonly deployment?: number;
+  /** `shoal restart` has written this spec, so its tasks keep their own files despite the new `forceUpdate`. */
+  readonly isRestart?: boolean;
   /** The caller who has written this spec. No decision may depend on it: a manager that ran release 0.3.0 has lost it. */
   readonly author?: string;
 }
@@ -385,6 +387,8 @@ export interface TaskStatus {
   readonly writes?: readonly MountWrite[];
   /** A process of the task has listened on a port. Its node looks only under `TaskLifecycle.mayListen`. */
   readonly hasListened?: boolean;
+  /** A writable bound file differs from the project's, and only the task's node has that version. */
+  readonly hasWrittenFiles?: boolean;
 }
 
 /** The last time that the kernel has killed a process of a container for lack of memory. */

@@ -29,7 +29,7 @@ type Modules = Pick<
 /** What a container takes over besides the writable files. */
 export interface Heritage {
   readonly layer: boolean;
-  /** The paths at which one of the two containers has an anonymous volume, and the other a named one. */
+  /** The paths whose data passes on, if at least one of the containers has an anonymous volume there. */
   readonly volumePaths: readonly string[];
 }
 
@@ -63,7 +63,7 @@ export class Inheritance {
     const [given, own] = [from, to].map(({ spec }) =>
       spec.mounts.find((mount) => mount.destination === path && this.#isFolder(mount)),
     );
-    if (!given?.name || !own?.name || Boolean(given.anonymous) === Boolean(own.anonymous)) return;
+    if (!given?.name || !own?.name || !(given.anonymous || own.anonymous)) return;
     const [source, target] = [volumes.path(given.name), volumes.path(own.name)];
     await this.#giveOnce(from, given.name, source, target);
     for (const data of [source, target]) forgetFiles(dirname(data));

@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
+import type { Predecessor } from '#proto/types/assignments.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
@@ -27,6 +28,7 @@ import {
 import { drainBalanced } from './container-drain.ts';
 import { ContainerHealth } from './container-health.ts';
 import { ContainerHooks } from './container-hooks.ts';
+import { ContainerInheritance, type ContainerInheritanceModules } from './container-inheritance.ts';
 import { ContainerReach } from './container-reach.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { trafficOf } from './container-traffic.ts';
@@ -53,6 +55,7 @@ export interface ContainerControllerModules {
     ContainerRoutesModules['network'];
   readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
   readonly folders: Pick<FolderFills, 'fill'>;
+  readonly inheritance: ContainerInheritanceModules['inheritance'];
   readonly portWaits: Pick<PortWaits, 'listening'>;
   readonly sidecars: OpenPortsModules['sidecars'];
   readonly files: Pick<TaskFiles, 'of' | 'variablesOf'>;
@@ -73,6 +76,7 @@ export class ContainerController implements TaskController {
   readonly #hooks: ContainerHooks;
   readonly #health: ContainerHealth;
   readonly #reach: ContainerReach;
+  readonly #inheritance: ContainerInheritance;
   readonly #openPorts: OpenPorts;
   readonly #listenWatch: ListenWatch;
   readonly #delivery: PortDelivery;
@@ -90,6 +94,7 @@ export class ContainerController implements TaskController {
     this.#hooks = new ContainerHooks(context, modules);
     this.#health = new ContainerHealth({ ...modules, lifecycle: () => this.#lifecycle });
     this.#reach = new ContainerReach(context, { ...modules, container: () => this.#container() });
+    this.#inheritance = new ContainerInheritance(context, modules);
     this.#openPorts = new OpenPorts(context.revision, modules);
     this.#listenWatch = new ListenWatch(modules, () => this.#lifecycle?.mayListen === true);
     this.#delivery = new PortDelivery(servedPortsOf(context.revision), modules);
@@ -224,6 +229,7 @@ export class ContainerController implements TaskController {
   async #startContainer(id: string): Promise<void> {
     // Outside of the `try`, so that a TemporaryError stays one: the daemon may have restarted since `prepare`.
     const inputs = this.#memoryInputs();
+    await this.#inheritance.takeOver(id);
     try {
       await ignoring('NOT_MODIFIED', this.#modules.containers.start(id, inputs));
     } catch (error) {
@@ -272,6 +278,7 @@ export class ContainerController implements TaskController {
       )
       .catch(() => undefined);
     this.#delivery.watch(id, watching).catch(() => undefined);
+    this.#inheritance.watch(id, changed, watching).catch(() => undefined);
     reportOomKills(id, this.#modules, changed, watching).catch(() => undefined);
     const unhealthy = this.#health.lost(id, changed, watching);
     // Stop an unhealthy container only after the race. Otherwise its exit would win the race and hide the reason.
@@ -345,6 +352,10 @@ export class ContainerController implements TaskController {
     this.#hooks.setPreStop(label);
   }
 
+  setPredecessor(predecessor: Predecessor | undefined): void {
+    this.#inheritance.set(predecessor);
+  }
+
   setReach(reach: Reach): void {
     this.#reach.set(reach);
   }
@@ -368,7 +379,8 @@ export class ContainerController implements TaskController {
     if (container === undefined) return {};
     const { state, meshAddr, oomKill, limitWarnings = [] } = container;
     const { imagePorts, error: routeProblem } = this.routes.info();
-    const ofRunning = state.Running ? [...limitWarnings, routeProblem ?? []].flat() : [];
+    const { hasWrittenFiles, warnings: ofFiles } = this.#inheritance.info(container.id);
+    const ofRunning = state.Running ? [...limitWarnings, ...ofFiles, routeProblem ?? []].flat() : [];
     // A job may have succeeded before its start is reported.
     const warnings = [
       ...ofRunning,
@@ -385,6 +397,7 @@ export class ContainerController implements TaskController {
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...(imagePorts && { imagePorts }),
       ...(oomKill && { oomKill }),
+      ...(hasWrittenFiles && { hasWrittenFiles }),
       ...this.#hostPorts(container),
       ...(this.#openPorts.names && { openPorts: this.#openPorts.names }),
       ...(this.#listenWatch.hasListened && { hasListened: true }),

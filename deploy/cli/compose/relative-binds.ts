@@ -56,7 +56,7 @@ export function boundFilesOf(context: ServiceContext, mount: ComposeMount, sourc
   if (!read_only)
     context.warn(
       'volumes',
-      `${shownPath(project, source)} is a copy in each task, so what a task writes to ${target} is not shared, and ends with it. Add :ro if tasks only read it; "x-shoal-path: files" in the long syntax keeps it in a volume`,
+      `${shownPath(project, source)} is a copy for each replica. A replica that writes to ${target} stays on its node, and its changes are not shared or backed up. Add :ro if tasks only read it; "x-shoal-path: files" in the long syntax keeps it in a volume`,
       'note',
     );
   const originOf: typeof readOnlyOriginOf = (file, running) =>

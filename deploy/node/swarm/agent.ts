@@ -1,3 +1,4 @@
+import { Inheritance } from '#agent/core/containers/inheritance.ts';
 import { engineGroup } from '#agent/core/defaults.ts';
 import { FolderFills } from '#agent/core/files/folders/folder-fills.ts';
 import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
@@ -332,6 +333,7 @@ export function executorOf(
     containers: engine.containers,
     instances: new NodeInstances(engine.modules),
     folders: new FolderFills(engine.modules),
+    inheritance: new Inheritance(engine.modules),
     images,
     network,
     ...ofTasks,

@@ -22,6 +22,7 @@ import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { lifecycleOf, predecessorOf } from './lifecycle.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
+import { inheritedFilesOf } from './predecessor.ts';
 import { qosClassOf } from './qos.ts';
 import { clusterReachOf, reachOf } from './reach.ts';
 import {
@@ -161,6 +162,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
         ...ownerOf(view, task),
         ...preStopOf(view, task),
         ...predecessorOf(view, task),
+        ...inheritedFilesOf(view, task),
         ...assignedHostnameOf(view, task),
         ...qosClassOf(view, task),
         ...directoriesOfTask(view, task),

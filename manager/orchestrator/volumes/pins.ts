@@ -1,3 +1,4 @@
+import { withInheritedData } from '../inherited-pins.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
@@ -22,7 +23,8 @@ const NAMES_MAX = 5;
 /** Returns the node for a pending task, or why it must wait; undefined if the scheduler is free to choose. */
 export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
   const pin = volumePinOf(view, task);
-  return typeof pin === 'string' || pin?.required ? pin : (hostFolderPinOf(view, task) ?? pin);
+  const own = typeof pin === 'string' || pin?.required ? pin : (hostFolderPinOf(view, task) ?? pin);
+  return typeof own === 'string' ? own : withInheritedData(view, task, own);
 }
 
 function volumePinOf(view: StoreView, task: Task): Pin | string | undefined {

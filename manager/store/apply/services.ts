@@ -94,7 +94,7 @@ export function rollBackService(writer: Writer, change: ChangeOf<'rollBackServic
 }
 
 export function annotateSpec(writer: Writer, change: ChangeOf<'annotateSpec'>): void {
-  const { serviceId, deployment, author, withoutRun, update } = change;
+  const { serviceId, deployment, author, isRestart, withoutRun, update } = change;
   const service = writer.get('service', serviceId);
   if (service?.specVersion !== writer.version) return;
   writer.put('service', {
@@ -106,6 +106,7 @@ export function annotateSpec(writer: Writer, change: ChangeOf<'annotateSpec'>): 
     ...row,
     ...(deployment !== undefined && { deployment }),
     ...(author !== undefined && { author }),
+    ...(isRestart && { isRestart }),
   }));
 }
 

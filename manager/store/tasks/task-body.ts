@@ -50,6 +50,7 @@ const ALL_PLACED: AllPlaced<
     | 'openPorts'
     | 'oomKill'
     | 'hasListened'
+    | 'hasWrittenFiles'
     | 'writes'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
@@ -81,6 +82,9 @@ const FLAGS = {
   /** `hasListened` is present and false. */
   hasNotListened: 524_288,
   writes: 1_048_576,
+  hasWrittenFiles: 2_097_152,
+  /** `hasWrittenFiles` is present and false. */
+  hasNoWrittenFiles: 4_194_304,
 } as const;
 
 const CONTAINER_ID_BYTES = 32;
@@ -133,6 +137,9 @@ function flagsOf({ status, attempt, startAfterMs, leavingVersion, released, join
       : FLAGS[status.passesTraffic ? 'passesTraffic' : 'failsTraffic']) +
     (status.hasListened === undefined ? 0 : FLAGS[status.hasListened ? 'hasListened' : 'hasNotListened']) +
     (status.writes === undefined ? 0 : FLAGS.writes) +
+    (status.hasWrittenFiles === undefined
+      ? 0
+      : FLAGS[status.hasWrittenFiles ? 'hasWrittenFiles' : 'hasNoWrittenFiles']) +
     (attempt === undefined ? 0 : FLAGS.attempt) +
     (startAfterMs === undefined ? 0 : FLAGS.startAfter) +
     (leavingVersion === undefined ? 0 : FLAGS.leavingVersion) +
@@ -258,6 +265,8 @@ export function decodeTask(
     status.passesTraffic = (flags & FLAGS.passesTraffic) !== 0;
   if (flags & (FLAGS.hasListened | FLAGS.hasNotListened))
     status.hasListened = (flags & FLAGS.hasListened) !== 0;
+  if (flags & (FLAGS.hasWrittenFiles | FLAGS.hasNoWrittenFiles))
+    status.hasWrittenFiles = (flags & FLAGS.hasWrittenFiles) !== 0;
   if (flags & FLAGS.writes) status.writes = Object.freeze(JSON.parse(reader.text()).map(Object.freeze));
   if (reader.skip(0) < at + length) Object.assign(status, readEnd(at + length, strings));
   Object.freeze(status);

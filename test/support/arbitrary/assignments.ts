@@ -68,6 +68,10 @@ const assignedTask = object<AssignedTask>(
     hostname: text,
     qosClass: fc.constantFrom('stateless', 'expiring'),
     replacesHealthy: fc.boolean(),
+    predecessor: object(
+      { taskId: anyId<'task'>() },
+      { isRestart: flag, volumePaths: fc.constant(['/data']), writtenFilesOn: text },
+    ),
     newerFiles: fc.constant({ '/app': 'files:2' }),
     drainMs: uint32,
     reach: fc.constantFrom(

@@ -215,7 +215,10 @@ const otherChanges: fc.Arbitrary<Change>[] = [
     .tuple(serviceId, fc.nat({ max: 3 }))
     .map(([id, replicas]) => ({ kind: 'scaleService', serviceId: id, replicas, reason: 'cpu 91%' })),
   fc
-    .tuple(serviceId, maybe({ deployment: count, withoutRun: flag, update: anyUpdateStatus }))
+    .tuple(
+      serviceId,
+      maybe({ deployment: count, withoutRun: flag, isRestart: flag, update: anyUpdateStatus }),
+    )
     .map(([id, rest]) => ({ kind: 'annotateSpec', serviceId: id, ...rest })),
   fc.tuple(serviceId, flag).map(([id, on]) => ({ kind: 'setRebalancing', serviceId: id, on })),
   fc

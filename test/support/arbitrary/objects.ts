@@ -129,6 +129,7 @@ export const anyRevision = object<Revision>(
     ),
     deployment: count,
     author: text,
+    isRestart: flag,
   },
 );
 
@@ -153,6 +154,7 @@ export const anyTaskStatus = object<TaskStatus>(
     passesTraffic: fc.boolean(),
     openPorts: shortList(text),
     hasListened: flag,
+    hasWrittenFiles: flag,
     writes: shortList(object({ target: text, wasEmpty: fc.boolean() }, {})),
     oomKill: object({ atMs: count, count: uint32 }, { limitBytes: count }),
     ports: shortList(port),

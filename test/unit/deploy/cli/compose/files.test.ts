@@ -31,7 +31,7 @@ test('relative bind: a file becomes a config, with a warning unless it is read-o
   t.deepEqual(warnings, []);
   t.regex(
     withBind(localFile('text')).warnings[0]?.Message ?? '',
-    /^\.\/conf is a copy in each task, .* ends with it/,
+    /^\.\/conf is a copy for each replica\. .* stays on its node/,
   );
 });
 
