@@ -56,10 +56,20 @@ export interface ContainerSummary {
   /** Warnings about requested limits that the kernel cannot set; absent without any. */
   readonly limitWarnings?: readonly string[];
   readonly oomKill?: OomKill;
+  readonly mounts?: readonly SummaryMount[];
   /** Set while the container of a finished step runs again, outside its task. */
   readonly isRepeatedStep?: boolean;
   /** The network mode, if it is `container:ID`. */
   readonly joinedNetwork?: string;
+}
+
+/** The part of `MountPoint` that tells where a mount's files are on the host. */
+interface SummaryMount {
+  readonly type: string;
+  readonly source: string;
+  readonly subpath?: string;
+  readonly destination: string;
+  readonly rw: boolean;
 }
 
 /** Resource usage of a running container since its start. */

@@ -7,6 +7,7 @@ import { autoscaleController } from '../orchestrator/autoscale/controller.ts';
 import { sleepController } from '../orchestrator/autoscale/sleep.ts';
 import type { Controller } from '../orchestrator/controller.ts';
 import { enforcer } from '../orchestrator/enforcer.ts';
+import { firstStartController } from '../orchestrator/first-starts/controller.ts';
 import { globalController } from '../orchestrator/global.ts';
 import { handoverController } from '../orchestrator/handover.ts';
 import { hostnameController } from '../orchestrator/hostnames/controller.ts';
@@ -50,6 +51,7 @@ export const CORE_CONTROLLERS: readonly Controller[] = [
   jobController,
   oneOffController,
   volumeController,
+  firstStartController,
   restartController,
   updateController,
   verdictController,

@@ -285,6 +285,9 @@ function isRelevant(event: StoreEvent): boolean {
     row.desired === previous.desired &&
     row.released === previous.released &&
     row.nodeId === previous.nodeId &&
+    row.status.oomKill?.count === previous.status.oomKill?.count &&
+    row.status.openPorts?.length === previous.status.openPorts?.length &&
+    row.status.writes?.length === previous.status.writes?.length &&
     row.status.hasListened === previous.status.hasListened &&
     row.status.startedAtMs === previous.status.startedAtMs
   );

@@ -1,12 +1,14 @@
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
-import { followsCompose, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, isWrittenVolume, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { isCut } from '#proto/types/volumes/first-start.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
-import { compareAge, endedAtMs, isActive } from '#scheduler/slots.ts';
+import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { joinersOf } from './dependencies/partners.ts';
+import { firstStartAt, isRecorded, keyOf, type Place, placesOf } from './first-starts/records.ts';
 import { restartPolicyOf } from './roles.ts';
 import { isStarting } from './slots.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
@@ -18,9 +20,6 @@ import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 
 /** Longer than a database is usually busy with a checkpoint, a dump or its recovery. */
 const UNHEALTHY_WRITER_MS = 5 * 60_000;
-/** A variable or option that ends like `PGDATA`, `--datadir` or `--dbpath`, with its value. */
-const DIRECTORY_SETTING =
-  /(?:(?:data|dir|directory|path|home)=|-[\w.]{0,40}(?:dir|path) )["']?(\/[^\s;:,'"]+)/gi;
 /** The search for predecessors takes time in proportion to the service's tasks, for each of them. */
 const TASKS_MAX = 1_000;
 
@@ -30,23 +29,6 @@ export function writtenDataOf(spec: Pick<ServiceSpec, 'task'>): string[] {
     .filter(isWrittenVolume)
     .flatMap(({ source }) => source ?? []);
   return [...volumes, ...hostFoldersOf(spec).flatMap(({ path, writes }) => (writes ? path : []))];
-}
-
-/**
- * Returns the directories inside volumes that a spec's variables and command name, as `PGDATA` and `--datadir` do. A new one is
- * initialised like a new volume. Names with an ending are files, and the directories of a project hold its code.
- */
-export function namedDirectoriesOf({ task: { container } }: Pick<ServiceSpec, 'task'>): string[] {
-  const { mounts = [], env = [], command = [], args = [] } = container;
-  const roots = mounts
-    .filter(
-      ({ type, source, readOnly, volume }) =>
-        type === 'volume' && source && !readOnly && !volumeSettingsOf(volume).filesImage,
-    )
-    .map(({ target }) => `${target.replace(/\/$/, '')}/`);
-  return [...[...env, ...command, ...args].join(' ').matchAll(DIRECTORY_SETTING)]
-    .map(([, path = '']) => path.replace(/\/$/, ''))
-    .filter((word) => roots.some((root) => word.startsWith(root)) && !/\.[a-z]\w*$/i.test(word));
 }
 
 /** Like `followsCompose`, also for the jobs of deployments, which have no label for that. */
@@ -77,10 +59,22 @@ export function isUnhealthy(task: Task): boolean {
   return task.status.fault === 'unhealthy' && isActive(task);
 }
 
-/** Whether a task has data with which no other task of its slot is known to have been healthy. */
+/** Whether a task has data whose first start has not finished, or is the task that has finished it. */
 export function isFirstWithData(view: StoreView, task: Task): boolean {
   const service = view.services.get(task.serviceId);
-  return service !== undefined && keepsData(view, service) && !replacesHealthy(view, task);
+  if (service === undefined || !keepsData(view, service)) return false;
+  return placesOf(view, task).some((place) => isFirstAt(view, task, place));
+}
+
+/** Nothing is stored of the runs of a step, nor of a node's data after its first start. The task before tells of those. */
+export function isFirstAt(view: StoreView, task: Task, place: Place): boolean {
+  const service = view.services.get(task.serviceId);
+  const start = service && isRecorded(service) ? firstStartAt(view, place) : undefined;
+  if (start !== undefined)
+    return start.state === 'begun' || (!isCut(start) && start.taskIds.includes(task.id));
+  return !predecessorsOf(view, task).some((before) =>
+    placesOf(view, before).some((had) => keyOf(had) === keyOf(place)),
+  );
 }
 
 /** Whether the process of a task may be initialising its data, and has not become healthy yet. */
@@ -100,47 +94,16 @@ export function hostsFirstStart(view: StoreView, service: Service): boolean {
 }
 
 /** The managers do not know the check of an image. */
-export function hasHealthCheck({ task }: ServiceSpec): boolean {
+export function hasHealthCheck({ task }: Pick<ServiceSpec, 'task'>): boolean {
   return (task.container.healthcheck?.test?.[0] ?? 'NONE') !== 'NONE';
 }
 
-/** Whether a task of the service has crashed in a first start since this time, and its successor has what it had written. */
-export function hasCrashedFirstStart(view: StoreView, service: Service, sinceMs: number): boolean {
-  const { spec } = service;
-  const wasStarting = (task: Task): boolean =>
-    task.status.startedAtMs === undefined ||
-    (!hasHealthCheck(spec) && endedAtMs(task) - task.createdAtMs < settingsOf(spec).updateDeadlineMs);
-  const hasCrashed = (task: Task): boolean => task.status.state === TaskState.Failed && wasStarting(task);
-  return hasEndedFirstStart(view, service, sinceMs, hasCrashed);
-}
-
-/** Like `hasCrashedFirstStart`, for a task that was stopped. It has an exit code only if its process had begun. */
-export function hasStoppedFirstStart(view: StoreView, service: Service, sinceMs: number): boolean {
-  const wasStopped = ({ status: { state, startedAtMs, container } }: Task): boolean =>
-    state === TaskState.Shutdown && startedAtMs === undefined && container?.exitCode !== undefined;
-  return hasEndedFirstStart(view, service, sinceMs, wasStopped);
-}
-
-function hasEndedFirstStart(
-  view: StoreView,
-  service: Service,
-  sinceMs: number,
-  endedEarly: (task: Task) => boolean,
-): boolean {
-  const { id } = service;
-  if (!keepsData(view, service) || view.tasks.serviceTaskCount(id) > TASKS_MAX) return false;
-  const tasks = view.tasks.byService(id).filter(({ createdAtMs }) => createdAtMs >= sinceMs);
-  const follows = (task: Task, before: Task): boolean =>
-    task.slot === before.slot && compareAge(before, task) < 0 && hasDataOf(view, task, before);
-  return tasks
-    .filter(endedEarly)
-    .filter((task) => !predecessorsOf(view, task).some((before) => follows(task, before)))
-    .some((task) => tasks.some((later) => follows(later, task)));
-}
-
-/** Whether a task continues with the data of one that was healthy. */
+/** Whether a task follows one that was healthy, and has no new data. */
 export function replacesHealthy(view: StoreView, task: Task): boolean {
-  return predecessorsOf(view, task).some((other) => hasDataOf(view, task, other));
+  return (
+    predecessorsOf(view, task).some((before) => hasVolumesOf(view, task, before)) &&
+    !isFirstWithData(view, task)
+  );
 }
 
 /** Returns the other tasks of a task's slot that have been healthy. */
@@ -154,14 +117,6 @@ export function predecessorsOf({ tasks }: StoreView, task: Task): Task[] {
     )
     .map((other) => other.task)
     .filter(({ id, status }) => id !== task.id && status.startedAtMs !== undefined);
-}
-
-function hasDataOf(view: StoreView, task: Task, before: Task): boolean {
-  const [own = [], had = []] = [task, before].map(({ serviceId, specVersion }) => {
-    const revision = view.revision(serviceId, specVersion);
-    return revision && [...writtenDataOf(revision), ...namedDirectoriesOf(revision)];
-  });
-  return own.every((name) => had.includes(name)) && hasVolumesOf(view, task, before);
 }
 
 function hasVolumesOf(view: StoreView, task: Task, before: Task): boolean {

@@ -215,6 +215,8 @@ export interface DeploymentStatusView {
   readonly Kept?: readonly string[];
   /** The full names of the services that are stopped, if there are any. */
   readonly Stopped?: readonly string[];
+  /** After a success: the services that had too few requests for a comparison of their 5xx rates, if there are any. */
+  readonly Unjudged?: readonly string[];
   /** Why the result is `failed` instead of `rolled-back`. */
   readonly RollbackError?: string;
   /** After the end: data that may be incomplete, and what the nodes have remarked on the tasks of a success. */

@@ -122,6 +122,8 @@ export const deploymentStatus = messageConverter<types.DeploymentStatus, wire.De
     files: optional(directoryVersions),
     filesBefore: optional(directoryVersions),
     existing: optional(optionalTextList),
+    keptStarts: optional(optionalTextList),
+    unjudged: optional(optionalTextList),
     goingBackError: optional(text),
   },
 );

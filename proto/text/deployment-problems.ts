@@ -95,3 +95,10 @@ export function formatProblem({ Service, Key, Message }: StackProblem): string {
 export function unsetVariableText(name: string, reason = ''): string {
   return `the environment variable ${name} is not set${reason}: set it in the shell or in .env, or write \${${name}:-} if it may be empty`;
 }
+
+/** Continues the sentence that reports a success. */
+export function unjudgedText(services: readonly string[] = []): string {
+  return services.length === 0
+    ? ''
+    : `, but too few requests came to judge the new version of ${services.join(', ')}`;
+}

@@ -113,6 +113,10 @@ export interface DeploymentStatus {
   readonly files?: readonly DirectoryVersion[];
   /** The versions to go back to. Dropped when the deployment has ended. */
   readonly filesBefore?: readonly DirectoryVersion[];
+  /** The accepted dangers `unfinished-start`. A rollback to the deployment does not repeat them. */
+  readonly keptStarts?: readonly string[];
+  /** The services whose new version had too few requests for a comparison with the old one. */
+  readonly unjudged?: readonly string[];
   /** Why the stack is not as it was before. With it, the result is `failed`. */
   readonly goingBackError?: string;
 }

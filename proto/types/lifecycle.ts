@@ -6,7 +6,7 @@ import type { PortConfig, ServiceSpec } from './specs.ts';
 export interface TaskLifecycle {
   /** How long the task may be unhealthy before it is stopped; absent for no limit. */
   readonly unhealthyMsMax?: number;
-  /** No task has been healthy with this task's data. Until it is, its node does not stop it. */
+  /** The first start with its data has not finished. Its node does not stop it until it is healthy, and reports its writes. */
   readonly isFirstStart?: boolean;
   /**
    * The ports on which the version before has listened, by `portNameOf`. The task is not ready without them. In another task's

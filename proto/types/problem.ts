@@ -8,6 +8,7 @@ export const PROBLEM_KINDS = [
   'clear-text',
   'network-overlap',
   'disk-nearly-full',
+  'unfinished-start',
   'too-few-tasks',
   'crash-loop',
   'out-of-memory',

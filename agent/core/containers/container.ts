@@ -245,6 +245,7 @@ export class Container {
       state: this.state(),
       ...(sandbox?.meshAddr === undefined ? {} : { meshAddr: sandbox.meshAddr }),
       ports: sandbox?.ports ?? [],
+      mounts: this.#spec.mounts,
       ...(resources === undefined ? {} : { resources }),
       ...(limitWarnings && { limitWarnings }),
       ...(oomKill && { oomKill }),

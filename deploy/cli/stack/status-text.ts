@@ -1,5 +1,6 @@
 import type { DeploymentStatusView, FailureView, ServiceProgressView } from '#proto/api/stacks.ts';
 import { elapsed } from '#proto/base/duration.ts';
+import { unjudgedText } from '#proto/text/deployment-problems.ts';
 import type { DeploymentResult } from '#proto/types/deployment.ts';
 import { harmless } from '../terminal.ts';
 import type { Row } from './board.ts';
@@ -49,7 +50,8 @@ export function outcomeLines(status: StatusReport): string[] {
   const name = `Deployment ${Deployment} of ${Stack}`;
   if (Result === undefined) return [`${name} has not ended: ${Summary}`];
   const tookMs = Math.max(0, Date.parse(EndedAt ?? CreatedAt) - Date.parse(CreatedAt));
-  if (Result === 'succeeded') return [`${name} succeeded in ${elapsed(tookMs)}.${stoppedText(status)}`];
+  if (Result === 'succeeded')
+    return [`${name} succeeded in ${elapsed(tookMs)}${unjudgedText(status.Unjudged)}.${stoppedText(status)}`];
   const hasFailed = Result === 'rolled-back' || Result === 'failed';
   return [
     hasFailed ? `${name} failed: ${Failure?.Message ?? Summary}` : `${name} was ${Result}.`,

@@ -13,10 +13,10 @@ import { volumeMountsOf } from '../../control/preparation/mounts.ts';
 import { hiddenFolders, leftFolders } from '../../control/preparation/places/lines.ts';
 import { isTie } from '../../control/preparation/places/shared-volumes.ts';
 import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
-import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
+import { mayBeCutShort } from '../../orchestrator/first-starts/judge.ts';
+import { cutAdviceOf, cutStartsOf, keepingOf, keyOf } from '../../orchestrator/first-starts/records.ts';
 import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
 import { isServer, mayEnd } from '../../orchestrator/roles.ts';
-import { keeperOf } from '../../orchestrator/stacks.ts';
 import { changesTasks, isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { imageBeforeMove } from '../control/images.ts';
@@ -44,7 +44,12 @@ export function dangersOf(view: StoreView, prepared: PreparedStack, outline: Out
       : problemAt(stack, { service: spec.name }, text);
   });
   const ofWrites = writes.flatMap((write) => dangersOfWrite(view, prepared, write));
-  return [...ofWrites, ...ofRemoved, ...undoneChanges(view, deployment)];
+  return [
+    ...ofWrites,
+    ...ofRemoved,
+    ...unfinishedStarts(view, deployment),
+    ...undoneChanges(view, deployment),
+  ];
 }
 
 function dangersOfWrite(
@@ -126,23 +131,24 @@ function undoneChanges(view: StoreView, { stack, spec }: Deployment): StackProbl
 function cutFirstStarts(view: StoreView, before: Service, spec: ServiceSpec): string[] {
   if (!changesTasks(before, spec)) return [];
   return [before, ...joinersOf(view, before)]
-    .filter((service) => mayBeInFirstStart(view, service))
+    .filter((service) => view.tasks.byService(service.id).some((task) => mayBeCutShort(view, service, task)))
     .map(({ id, spec: { name } }) => {
       const task = id === before.id ? 'a task' : `a task of ${name} in its namespaces`;
-      return `this change stops ${task} that may not have finished its first start. An import that is cut short is not repeated: if "shoal logs ${name}" shows one, wait for its end`;
+      return `this change stops ${task} in its first start. If that has written files, the deployment fails, because they may be incomplete. If "shoal logs ${name}" shows an import, wait for its end`;
     });
 }
 
-/**
- * Without a health check, only a failed deployment that has spared the service tells of a first start. If it has failed because
- * the service was not ready, the task's state tells.
- */
-function mayBeInFirstStart(view: StoreView, service: Service): boolean {
-  const { name } = service.spec;
-  const { changed, failure } = keeperOf(view, service)?.status ?? {};
-  const entry = changed?.find((each) => each.name === name);
-  const wasSpared = entry && !entry.hasRun && failure?.service !== name && keepsData(view, service);
-  return wasSpared || hasFirstStart(view, service);
+/** Returns a danger for each volume or directory whose first start was cut short. Each has the name of the service that ran it. */
+function unfinishedStarts(view: StoreView, { stack, spec }: Deployment): StackDanger[] {
+  const cuts = new Map(
+    spec.services.flatMap((each) =>
+      cutStartsOf(view, each).map((cut) => [keyOf(cut), [each.name, cut] as const]),
+    ),
+  );
+  return [...cuts.values()].map(([service, cut]) => ({
+    ...problemAt(stack, { service, key: 'volumes' }, cutAdviceOf(view, cut)),
+    Accept: keepingOf(cut),
+  }));
 }
 
 function moveText(port: PortConfig, wanted: readonly ServiceSpec[]): string | undefined {

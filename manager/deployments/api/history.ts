@@ -85,6 +85,7 @@ async function rollBack(
     number: numberQuery(request, 'deployment'),
     requestId: request.query.get('request-id') ?? undefined,
     logins: loginsIn(boolQuery(request.query, 'logins') ? await request.json<unknown>() : undefined),
+    accepted,
     check(prepared) {
       control.checkDeployment(prepared);
       refuseStaleStack(store.view(), request.ref, request.query.get('planned-on'));

@@ -61,6 +61,7 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     ...(removedAgain.length > 0 && { RemovedAgain: removedAgain }),
     ...(kept.length > 0 && { Kept: kept }),
     ...stoppedFieldOf(view, deployment),
+    ...(status.unjudged && { Unjudged: status.unjudged }),
     ...(status.goingBackError !== undefined && { RollbackError: status.goingBackError }),
     ...(warnings.length > 0 && { Warnings: warnings }),
   };

@@ -3,10 +3,9 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
-import { hasCrashedFirstStart, hasStoppedFirstStart, writtenDataOf } from '../../orchestrator/lifecycle.ts';
+import { cutAdviceOf, cutStartsOf } from '../../orchestrator/first-starts/records.ts';
 import { roomText } from '../../orchestrator/rollout/room.ts';
 import { ServiceState } from '../../orchestrator/service-state.ts';
 import { deploymentsSinceSuccess, servicesOfStack } from '../../orchestrator/stacks.ts';
@@ -20,17 +19,19 @@ export function taskWarningsOf(view: StoreView, deployment: Deployment): string[
   const attempts = [...deploymentsSinceSuccess(view, stack, number), deployment];
   const ofChanged = status.changed.flatMap((entry) => {
     const service = view.services.get(entry.serviceId);
-    const cut = cutWarning(deployment, entry, attempts);
-    const warnings = [
-      ...(service && status.result === 'succeeded' ? remarksOn(view, service) : []),
-      service && status.result === 'succeeded' && memoryWarning(view, service, deployment),
-      service && firstStartWarning(view, service, attempts, cut !== undefined),
-      cut,
-    ];
+    const remarks = service && status.result === 'succeeded' ? remarksOn(view, service) : [];
+    const warnings = [...remarks, cutWarning(deployment, entry, attempts)];
     return warnings.flatMap((warning) => (warning ? `${entry.name}: ${warning}` : []));
   });
-  const ofRoom = status.result === 'succeeded' ? roomWarningsOf(view, deployment) : [];
-  return [...ofChanged, ...portsLeftClosed(view, deployment), ...ofRoom];
+  const ofStack =
+    status.result === 'succeeded' ? roomWarningsOf(view, deployment) : cutStartWarnings(view, deployment);
+  return [...ofChanged, ...portsLeftClosed(view, deployment), ...ofStack];
+}
+
+/** A failure names one cause. Other first starts may have been cut short, also by the rollback. */
+function cutStartWarnings(view: StoreView, { spec, status }: Deployment): string[] {
+  const all = spec.services.flatMap((each) => cutStartsOf(view, each)).map((cut) => cutAdviceOf(view, cut));
+  return [...new Set(all)].filter((text) => text !== status.failure?.message);
 }
 
 /** Returns a warning for each wanted service with replicas that find no node. */
@@ -76,51 +77,6 @@ function closedPortsWarning(view: StoreView, { serviceId, specVersion, status }:
   return closed.size === 0
     ? undefined
     : `nothing listens on port ${[...closed].join(', ')} yet. If that lasts, compare "ports" with "shoal logs ${revision.serviceName}"`;
-}
-
-/** A task may keep running, or exit with 0, after the kernel has killed the process that did its work. */
-function memoryWarning(
-  view: StoreView,
-  { id }: Service,
-  { createdAtMs, status }: Deployment,
-): string | undefined {
-  const isNew = (task: Task): boolean =>
-    task.createdAtMs >= createdAtMs && task.createdAtMs <= (status.endedAtMs ?? Number.POSITIVE_INFINITY);
-  if (!view.tasks.lazyByService(id).some((each) => each.hasOomKill && isNew(each.task))) return undefined;
-  return 'a new task ran out of memory, and the kernel killed one of its processes. Its work may be incomplete: see "shoal status"';
-}
-
-function firstStartWarning(
-  view: StoreView,
-  service: Service,
-  attempts: readonly Deployment[],
-  isStopNamed: boolean,
-): string | undefined {
-  const first = attempts.find(({ status }) => {
-    const entry = status.changed.find(({ serviceId }) => serviceId === service.id);
-    return (
-      entry?.isKept ||
-      (status.stage !== 'going-back' && (entry?.action === 'create' || entry?.action === 'update'))
-    );
-  });
-  if (first === undefined) return undefined;
-  const risk = `in its first start, so its data may be incomplete. If "shoal logs ${service.spec.name}" shows`;
-  const advice = `begin again with ${freshDataOf(service.spec)}`;
-  // A task also fails if a user restarts its container, and the exit code does not tell the two apart.
-  if (hasCrashedFirstStart(view, service, first.createdAtMs))
-    return `it crashed or was restarted ${risk} a failed import, correct that, and ${advice}`;
-  return !isStopNamed && hasStoppedFirstStart(view, service, first.createdAtMs)
-    ? `it was stopped ${risk} an unfinished import, ${advice}`
-    : undefined;
-}
-
-function freshDataOf(spec: ServiceSpec): string {
-  const data = writtenDataOf(spec);
-  const directories = data.filter((name) => name.startsWith('/'));
-  return [
-    ...(directories.length < data.length ? ['"shoal volume reset"'] : []),
-    ...(directories.length > 0 ? [`a new directory in place of ${directories.join(' or ')}`] : []),
-  ].join(' or ');
 }
 
 /** If the same program succeeds at a later attempt, it may have skipped the rest of its work. */

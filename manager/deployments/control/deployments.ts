@@ -1,6 +1,7 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { type Deployment, type DeploymentId, firstStatus } from '#proto/types/deployment.ts';
 import { deriveId, newId } from '#proto/types/ids.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
@@ -66,7 +67,7 @@ export class Deployments {
       refuseProblems(stack, overtakenProblems(view, prepared, baseline));
       refuseStaleStack(view, stack, request.plannedOn);
       const spec = { ...prepared.spec, ...(baseline && { startedAtMs: baseline.StartedAt }) };
-      const put = newDeployment(view, { stack, spec }, idOf(request) ?? newId(random), clock.wallMs());
+      const put = newDeployment(view, { ...prepared, spec }, idOf(request) ?? newId(random), clock.wallMs());
       await store.update({ expects: expectationsOf(view, prepared), changes: [...prepared.changes, put] });
       return put.deployment.number;
     };
@@ -145,7 +146,7 @@ export function refuseProblems(stack: string, problems: readonly StackProblem[] 
 /** Returns the change that stores the next deployment of a stack. Throws CONFLICT if it would wait behind too many others. */
 export function newDeployment(
   view: StoreView,
-  { stack, spec }: Pick<PreparedStack, 'stack' | 'spec'>,
+  { stack, spec, accepted = [] }: Pick<PreparedStack, 'stack' | 'spec' | 'accepted'>,
   id: DeploymentId,
   nowMs: number,
 ): Extract<Change, { kind: 'putDeployment' }> {
@@ -157,7 +158,9 @@ export function newDeployment(
       `stack ${stack} has ${length} unfinished deployments: wait for them, replace them, or run "shoal stack abort ${stack}"`,
     );
   const number = nextDeploymentNumber(view, stack);
-  return { kind: 'putDeployment', deployment: { id, stack, number, spec, status: firstStatus(nowMs) } };
+  const keptStarts = accepted.filter((each) => each.startsWith(acceptanceOf('unfinished-start', '')));
+  const status = { ...firstStatus(nowMs), ...(keptStarts.length > 0 && { keptStarts }) };
+  return { kind: 'putDeployment', deployment: { id, stack, number, spec, status } };
 }
 
 /** Returns the versions of the stored networks, secrets and configs that a deployment uses. */

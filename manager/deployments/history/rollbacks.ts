@@ -50,6 +50,7 @@ export interface StartedRollback extends Pick<PreparedRollback, 'restores' | 'wa
 type Logins = ReadonlyMap<string, RegistryAuth>;
 
 interface RollbackOpts {
+  readonly accepted?: readonly string[];
   readonly number?: number | undefined;
   readonly requestId?: string | undefined;
   readonly logins?: Logins;
@@ -96,7 +97,10 @@ export class StackRollbacks {
     return await this.#modules.mutex.run(() => retryOutOfSequence(() => this.#deploy(stack, opts)));
   }
 
-  async #deploy(stack: string, { number, requestId, logins, check }: RollbackOpts): Promise<StartedRollback> {
+  async #deploy(
+    stack: string,
+    { number, requestId, logins, accepted, check }: RollbackOpts,
+  ): Promise<StartedRollback> {
     const { store, clock, random } = this.#modules;
     const view = store.view();
     const id =
@@ -112,7 +116,7 @@ export class StackRollbacks {
     const { restores, warnings } = prepared;
     if (runsAlready(view, prepared)) return { restores, warnings, services: [] };
     check?.(prepared);
-    const put = newDeployment(view, prepared, id, clock.wallMs());
+    const put = newDeployment(view, { ...prepared, accepted }, id, clock.wallMs());
     const draft = store.draft();
     draft.apply(...prepared.changes, put);
     const writes = changesToBegin(draft, stack, clock.wallMs());

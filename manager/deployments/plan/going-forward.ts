@@ -22,6 +22,7 @@ import {
   type Cause,
   causeOfStoppedUpdate,
   failureOf,
+  isUnjudged,
   neighboursUpAtMs,
   policyOf,
   withRequestsBefore,
@@ -82,7 +83,7 @@ export function update(given: StepInput): Step {
   const isOpen = status.stage === 'updating' && members.all.some((member) => members.isUnwritten(member));
   const isUp = !isOpen && written.every(({ readiness }) => readiness?.isUp);
   if (isUp && status.stage === 'updating') return { status: enter(input, 'observing') };
-  if (isUp && checks.every(({ changes }) => changes)) return endObserving(input, checks);
+  if (isUp && checks.every(({ changes }) => changes)) return endObserving(input, written, checks);
   const restartsAtMs = written.map((member) => neighboursUpAtMs(members, member));
   const readUntilMs = isOpen ? awaitedReaders(input).map(({ untilMs }) => untilMs) : [];
   const laterMs = [stoppingUntilMs(input), ...restartsAtMs, ...readUntilMs].filter(
@@ -95,13 +96,14 @@ export function update(given: StepInput): Step {
   };
 }
 
-function endObserving(input: StepInput, checks: readonly Check[]): Step {
+function endObserving(input: StepInput, written: readonly WrittenMember[], checks: readonly Check[]): Step {
   const files = awaitDirectories(input);
   if ('status' in files) return files;
   if (files.error !== undefined) return fail(input, { message: files.error });
+  const unjudged = written.filter((member) => isUnjudged(input, member)).map(({ entry }) => entry.name);
   return after(
     checks.flatMap(({ changes = [] }) => changes),
-    removeOthers(input),
+    removeOthers(withStatus(input, { ...input.deployment.status, ...(unjudged.length > 0 && { unjudged }) })),
   );
 }
 

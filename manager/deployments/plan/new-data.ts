@@ -3,13 +3,8 @@ import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import {
-  hasCrashedFirstStart,
-  isFirstWithData,
-  keepsData,
-  namedDirectoriesOf,
-  writtenDataOf,
-} from '../../orchestrator/lifecycle.ts';
+import { listens } from '../../orchestrator/first-starts/judge.ts';
+import { isFirstWithData, keepsData, writtenDataOf } from '../../orchestrator/lifecycle.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isStep } from '../../orchestrator/roles.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
@@ -31,10 +26,7 @@ export function mayFillData(input: StepInput, entry: ChangedService): boolean {
   const oldSpecs = oldSpecsOf(input);
   const oldData = oldSpecs.flatMap(writtenDataOf);
   const oldSlots = entry.before?.mode.kind === 'replicated' ? entry.before.mode.replicas : undefined;
-  const oldDirectories = oldSpecs.flatMap(namedDirectoriesOf);
-  const hasNewDirectory = namedDirectoriesOf(service.spec).some((path) => !oldDirectories.includes(path));
-  const hasNewData = ({ slot, status }: Task): boolean =>
-    (hasNewDirectory && status.state < TaskState.Running) ||
+  const hasNewData = ({ slot }: Task): boolean =>
     writtenDataOf(service.spec).some(
       (name) => !oldData.includes(name) || (name.includes('{{') && slot > (oldSlots ?? slot)),
     );
@@ -42,11 +34,8 @@ export function mayFillData(input: StepInput, entry: ChangedService): boolean {
     entry.before !== undefined ||
     (routesOf(service.spec).length > 0 && oldSpecs.some((spec) => routesOf(spec).length > 0)) ||
     deployment.status.changed.some(({ before }) => before && hindersRollback(input, service, before));
-  // Without a health check, a task that crashed at once has counted as healthy. Its successor may do the whole import.
-  const isFirst = (task: Task): boolean =>
-    isFirstWithData(view, task) || hasCrashedFirstStart(view, service, 0);
   return workingTasksOf(input, service).some(
-    (task) => hasNewData(task) && isFirst(task) && !(yields && listens(task)),
+    (task) => hasNewData(task) && isFirstWithData(view, task) && !(yields && listens(task)),
   );
 }
 
@@ -57,11 +46,6 @@ function oldSpecsOf({ view, deployment: { stack, status } }: StepInput): Service
     ({ spec }) => !written.some(({ name }) => name === spec.name),
   );
   return [...written.flatMap(({ before }) => before ?? []), ...others.map(({ spec }) => spec)];
-}
-
-/** A task with routes counts as running only once it listens. */
-function listens({ status }: Task): boolean {
-  return status.state === TaskState.Running && Boolean(status.openPorts?.length || status.imagePorts);
 }
 
 /** Returns the entry of a service whose new tasks are stopped now, marked if that may leave data half written. */

@@ -1,3 +1,4 @@
+import { unjudgedText } from '#proto/text/deployment-problems.ts';
 import type { ChangedService, Deployment, ServiceStep } from '#proto/types/deployment.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { isActive } from '#scheduler/slots.ts';
@@ -224,8 +225,8 @@ function summaryOfWait(view: StoreView, deployment: Deployment): string {
 }
 
 function summaryOfResult(deployment: Deployment): string {
-  const { result, failure, goingBackError, changed } = deployment.status;
-  if (result === 'succeeded') return 'succeeded';
+  const { result, failure, goingBackError, changed, unjudged } = deployment.status;
+  if (result === 'succeeded') return `succeeded${unjudgedText(unjudged)}`;
   if (result === 'replaced') return 'was replaced by a later deployment';
   const cause = failure === undefined ? 'was aborted' : `failed: ${failure.message}`;
   if (goingBackError !== undefined) return `${cause}; the stack is not as it was before: ${goingBackError}`;

@@ -1,14 +1,15 @@
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { ChangedService, DeploymentFailure } from '#proto/types/deployment.ts';
-import { REQUESTS_EVERY_MS } from '#proto/types/ingress/measured-requests.ts';
+import { type ErrorCounts, REQUESTS_EVERY_MS } from '#proto/types/ingress/measured-requests.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { RolloutCause } from '#proto/types/verdict.ts';
+import { FIRST_START_MS } from '../../orchestrator/first-starts/judge.ts';
 import { isEndOfTask } from '../../orchestrator/rollout/causes.ts';
 import { lastStartMs } from '../../orchestrator/rollout/judge.ts';
 import { limitOf, type RolloutPolicy, startPolicy } from '../../orchestrator/rollout/policies.ts';
-import { whyNewTasksAreWorse } from '../../orchestrator/rollout/requests.ts';
+import { areEnoughToJudge, whyNewTasksAreWorse } from '../../orchestrator/rollout/requests.ts';
 import { stoppingVerdictOf } from '../../orchestrator/rollout/verdicts.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { haveSameTasks } from '../../orchestrator/task-difference.ts';
@@ -18,8 +19,6 @@ import type { StepInput } from './step.ts';
 
 /* The policy by which a deployment has its services judged, and what it makes of their verdicts. */
 
-/** A new database without a health check counts as running at once, but takes about this long to create its files. */
-const FIRST_START_MS = 30_000;
 /** A port that has moved to a new service is down while its tasks are tried again, so only early failures get another try. */
 const TAKEOVER_RETRIES_MS = 30_000;
 
@@ -35,8 +34,7 @@ export function policyOf(
   const { spec, status } = input.deployment;
   const ratio = wanted.update?.maxFailureRatio ?? UPDATE_DEFAULTS.maxFailureRatio;
   const { requestsBefore } = entry;
-  const first = firstVersionOf(input, state);
-  const own = input.requests?.recentOf(state.service.id)?.total((version) => version >= first);
+  const own = newRequestsOf(input, state);
   const worse = own && requestsBefore && whyNewTasksAreWorse(wanted, own, requestsBefore);
   return {
     ...startPolicy(state, entry.atMs),
@@ -44,6 +42,7 @@ export function policyOf(
     watchMs: spec.observeMs + (spec.observeMs > 0 && requestsBefore?.requests ? REQUESTS_EVERY_MS : 0),
     failureRatioMax: entry.action === 'update' ? ratio : 1,
     triesJobsOnce: true,
+    failsOnOomKill: true,
     answeredFromMs: answeredFromMs(members, member),
     crashesUntilMs: neighboursUpAtMs(members, member),
     ...(entry.action === 'create' &&
@@ -52,6 +51,16 @@ export function policyOf(
     notBeforeMs: status.stage === 'observing' ? 0 : Number.POSITIVE_INFINITY,
     obstacles: worse ? [limitOf(0, worse)] : [],
   };
+}
+
+function newRequestsOf(input: StepInput, state: ServiceState): ErrorCounts | undefined {
+  const first = firstVersionOf(input, state);
+  return input.requests?.recentOf(state.service.id)?.total((version) => version >= first);
+}
+
+/** Whether the requests of a member were to be compared, and were too few. */
+export function isUnjudged(input: StepInput, { state, entry: { requestsBefore } }: WrittenMember): boolean {
+  return Boolean(state && requestsBefore && !areEnoughToJudge(requestsBefore, newRequestsOf(input, state)));
 }
 
 /** Returns the entry with what the leader knows of the old tasks' requests. A new leader keeps what is stored. */

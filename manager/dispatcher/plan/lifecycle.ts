@@ -8,6 +8,7 @@ import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
 import { hasLateJoiner, hasStoppedJoiner, networkHostOf } from '../../orchestrator/dependencies/joins.ts';
 import { isSamePort } from '../../orchestrator/endpoints.ts';
+import { isFilling } from '../../orchestrator/first-starts/records.ts';
 import {
   hasComposeLifecycle,
   isFirstWithData,
@@ -44,7 +45,7 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   return {
     lifecycle: {
       ...(unhealthyMsMax !== false && { unhealthyMsMax }),
-      ...(starts && isFirstWithData(view, task) && { isFirstStart: true }),
+      ...((starts ? isFirstWithData(view, task) : isFilling(view, task)) && { isFirstStart: true }),
       ...(requiredPorts.length > 0 && { requiredPorts }),
       ...((runsOnce || isNotRestarted) && { runsOnce: true }),
       ...(isNotRestarted && { isNotRestarted }),

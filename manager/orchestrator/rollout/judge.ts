@@ -11,6 +11,7 @@ import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { compareAge, endedAtMs, isActive, slotKeyOf, watchedSinceMs } from '#scheduler/slots.ts';
 import type { ReconcileContext } from '../controller.ts';
 import { endpointWaitOf } from '../endpoints.ts';
+import { causeOfUnfinished } from '../first-starts/causes.ts';
 import { isInFirstStart, isUnhealthy, keepsData } from '../lifecycle.ts';
 import { lacksRestart, roleOf } from '../roles.ts';
 import type { ServiceState } from '../service-state.ts';
@@ -67,6 +68,8 @@ export function judgeRollout(state: ServiceState, policy: RolloutPolicy, time: J
       ...(cause && { cause }),
     },
   });
+  const unfinished = causeOfUnfinished(state, policy);
+  if (unfinished !== undefined) return ended('failed', unfinished);
   const settledMs = Math.max(policy.notBeforeMs ?? 0, settledAtMs(state, policy, nowMs));
   const areTooMany = failures.length > policy.failureRatioMax * state.slotKeys.length;
   if (areTooMany && (!policy.continues || settledMs <= nowMs)) return ended('failed', first);

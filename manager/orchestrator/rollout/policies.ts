@@ -32,6 +32,8 @@ export interface RolloutPolicy {
   readonly continues?: boolean;
   /** Compose's rule: a job is tried again only if its restart policy asks for that. */
   readonly triesJobsOnce?: boolean;
+  /** A kill for lack of memory in a task that was created since `sinceMs` ends the rollout, even if the task survives. */
+  readonly failsOnOomKill?: boolean;
   /** From when its dependencies can be expected to answer. Until then, tasks may fail as long as they are restarted. */
   readonly answeredFromMs?: number;
   /** Until then, tasks may crash as long as they are restarted: they may need a service that they do not name. */

@@ -56,6 +56,13 @@ export function whyNewTasksAreWorse(
   return message === undefined ? undefined : { kind: 'requests', message };
 }
 
+/** With fewer requests of either version, one that fails every fifth request may pass. */
+const JUDGED_REQUESTS_MIN = 100;
+
+export function areEnoughToJudge(...versions: readonly (ErrorCounts | undefined)[]): boolean {
+  return versions.every((counts) => (counts?.requests ?? 0) >= JUDGED_REQUESTS_MIN);
+}
+
 type Named = readonly [name: string, counts: ErrorCounts];
 
 function maybeTooManyErrors(

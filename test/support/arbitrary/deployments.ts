@@ -81,6 +81,8 @@ export const anyDeploymentStatus = object<types.DeploymentStatus>(
       { service: text, task: failedTask, logLines: texts },
     ),
     existing: texts,
+    keptStarts: texts,
+    unjudged: texts,
     movedPorts: texts,
     writesFiles: flag,
     files: directoryVersions,

@@ -12,6 +12,7 @@ import { dnsProblems } from './dns.ts';
 import { dueJobProblemOf } from './due-jobs.ts';
 import { exposedBackupProblems } from './exposed-backups.ts';
 import { failoverProblems } from './failovers.ts';
+import { firstStartProblems } from './first-starts.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
 import { lossProblems } from './losses.ts';
@@ -59,6 +60,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[tunnelProblemOf(view) ?? clearTextProblemOf(view) ?? []].flat(),
     ...overlapProblems(view),
     ...restoredProblems(view),
+    ...firstStartProblems(view),
     ...ofServices,
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => lossProblems(context, volume)),

@@ -29,11 +29,22 @@ export function committed(view: StoreView, before: Operating, nowMs: number): Vo
     ...volume,
     data,
     ...kept,
+    ...firstStartOf(before),
     ...lossesAfter(view, before, nowMs),
     ...(lastBackup && { lastBackup }),
   };
   if (kind !== 'restore' || data.pendingLoad === undefined) return succeeded(row, nowMs);
   return { ...row, operation: loadOf(volume.operation, data.pendingLoad, nowMs) };
+}
+
+/** A reset or restore brings other files. A standby copy has a part of what an unfinished first start had written. */
+function firstStartOf({ firstStart, operation: { kind } }: Operating): Pick<VolumeRow, 'firstStart'> {
+  if (firstStart === undefined) return {};
+  if (kind === 'reset' || kind === 'restore')
+    return { firstStart: { state: 'begun', taskIds: [], ...(kind === 'reset' && { wasEmpty: true }) } };
+  const { state, taskIds, wasEmpty } = firstStart;
+  const isLost = kind === 'failover' && state === 'begun' && wasEmpty && taskIds.length > 0;
+  return isLost ? { firstStart: { ...firstStart, state: 'lost' } } : {};
 }
 
 /** Returns the step `load` of a restore. It admits no task yet. */

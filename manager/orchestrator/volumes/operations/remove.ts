@@ -134,6 +134,7 @@ export function withoutData({
   backupSchedule: _schedule,
   lastPause: _pause,
   standby: _standby,
+  firstStart: _firstStart,
   losses = [],
   ...rest
 }: VolumeRow): VolumeRow {

@@ -1,17 +1,21 @@
 import test from 'ava';
 import { StatusWriter } from '#manager/dispatcher/status-writer.ts';
 import { Migrator } from '#manager/leader/migrator.ts';
+import { firstStarts } from '#manager/migrations/005-first-starts.ts';
 import { MIGRATIONS } from '#manager/migrations/all.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import type { Change } from '#manager/store/changes.ts';
+import { withoutStoredFields } from '#manager/store/unstored.ts';
 import { refused } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus, UpdateStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { openTestStoreWith, type TestStore } from '#test/support/local-log.ts';
 import { nodeReady, placeTask, service, statusOf } from '#test/support/store-changes.ts';
+import { db, running } from '../deployments/plan/compose-stack.ts';
 import { lead, WEB, web } from '../leader/leading.ts';
 import { clusterRow } from '../leader/rows.ts';
 
@@ -105,6 +109,22 @@ test('rollout verdicts: a stored verdict wins over the message', async (t) => {
   await opened.store.update({ changes: [{ kind: 'setVerdict', serviceId: WEB, specVersion, verdict }] });
   await migrate(opened);
   t.deepEqual(resultsOf(opened), [undefined, 'succeeded']);
+});
+
+test('first starts: one has finished if a task was healthy with the present data, also while its service is stopped', (t) => {
+  const stateAfter = (tag: string, isReset = false) => {
+    const sim = running(db(tag));
+    sim.commit([{ kind: 'setStopped', serviceId: sim.idOf('db'), on: true }]);
+    sim.settle();
+    const { firstStart: _, ...old } = withoutStoredFields(sim.view.volumes.get('data') as Volume);
+    const replacement = { kind: 'reset', operationId: 1, atMs: sim.nowMs, asOfMs: 0 } as const;
+    const data = isReset && old.data && { data: { ...old.data, replacement } };
+    sim.commit([{ kind: 'putVolume', volume: { ...old, ...data } }]);
+    sim.commit(firstStarts.convert(sim.view.volumes.get('data') as Volume, sim.view)?.changes ?? []);
+    sim.settle();
+    return sim.view.volumes.get('data')?.firstStart?.state;
+  };
+  t.deepEqual([stateAfter('1'), stateAfter('stuck'), stateAfter('1', true)], ['finished', 'begun', 'begun']);
 });
 
 test('leader: removes the mark of an adopted volume before its first pass', async (t) => {

@@ -73,6 +73,16 @@ test('requests: a version that fails them goes back, also under a new leader and
   t.is(shop.sim.images(), 'web:1');
 });
 
+test('requests: a success says if they were too few to judge the version', (t) => {
+  const summaries = [0, 5, 200].map((requests) => {
+    const shop = Object.assign(new Shop(), { requests });
+    shop.deploy('web:2');
+    return shop.sim.progress().summary;
+  });
+  const unjudged = 'succeeded, but too few requests came to judge the new version of shop_web';
+  t.deepEqual(summaries, [unjudged, unjudged, 'succeeded']);
+});
+
 test('requests: few requests, errors that were there before, and the option fail nothing', (t) => {
   const resultOf = (change: (shop: Shop) => void, more = {}) => {
     const shop = new Shop();

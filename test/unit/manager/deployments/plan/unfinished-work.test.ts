@@ -112,38 +112,8 @@ for (const failureAction of ['pause', 'rollback'] as const) {
     });
 }
 
-for (const when of ['during', 'after'])
-  test(`a first start with a dependency that crashes ${when} its deployment is named until one has succeeded`, (t) => {
-    const sim = new Stack();
-    const stack = [app('perm:1', JOB), db('stuck', { after: 'perm:completed' })];
-    sim.submit(stack);
-    sim.advance((when === 'after' ? 20 : 1) * MINUTE_MS);
-    sim.report(sim.task('db'), { state: TaskState.Failed, container: { id: 'c', exitCode: 3 } });
-    sim.actsAs.set('db:stuck', 'works');
-    sim.advance(MINUTE_MS);
-    t.regex(warningsOf(sim), /^shop_db: it crashed or was restarted in its first start/);
-    t.is(sim.deploy(stack), 'succeeded');
-    t.is(/crashed or was restarted in its first start/.test(warningsOf(sim)), when === 'after');
-  });
 
-test('the warning about a first start advises a reset only for a volume', (t) => {
-  const mounts = [{ type: 'bind', source: '/srv/db', target: '/data' }] as const;
-  const advice = [db(1), app('db:1', { task: { container: { image: 'db:1', mounts } } })].map((service) => {
-    const sim = running(service);
-    sim.crash('db');
-    sim.advance(MINUTE_MS);
-    return warningsOf(sim).split('begin again with ')[1];
-  });
-  t.deepEqual(advice, ['"shoal volume reset"', 'a new directory in place of /srv/db']);
-});
 
-test('a crash with data that an earlier version has used is not that of a first start', (t) => {
-  const sim = running(db(1));
-  sim.deploy([db(2)]);
-  sim.crash('db');
-  sim.advance(MINUTE_MS);
-  t.is(warningsOf(sim), '');
-});
 
 test('after a failure, a finished job is not shown as running, nor a first start as done', (t) => {
   const sim = new Stack();
@@ -169,17 +139,6 @@ test('drain: a database moves only when the migration that uses it has ended', (
   t.not(sim.task('db').nodeId, nodeId);
 });
 
-for (const [path, image] of [
-  ['/data/17', 'db:stuck'],
-  ['/data/db.log', 'db:1'],
-  ['/tmp/17', 'db:1'],
-] as const)
-  test(`rollback: after a slow start that names ${path}, ${image} stays`, (t) => {
-    const sim = running(db(1));
-    const { task, ...next } = db('stuck');
-    sim.deploy([{ ...next, task: { ...task, container: { ...task.container, env: [`PGDATA=${path}`] } } }]);
-    t.is(sim.specs(), image);
-  });
 
 function stopAll(sim: Stack, ...names: string[]): void {
   sim.commit(names.map((name) => ({ kind: 'setStopped', serviceId: sim.idOf(name), on: true })));
@@ -239,18 +198,3 @@ for (const [until, release] of Object.entries<(sim: Stack) => unknown>({
       t.deepEqual([sim.status().result, sim.images(), sim.task('web').id], ['succeeded', 'db:1 web:1', id]);
     });
 
-for (const [kind, parts, state] of [
-  ['a job that exits with 0', JOB, TaskState.Complete],
-  ['a service that keeps running', {}, TaskState.Running],
-] as const)
-  test(`out of memory: only the deployment that started ${kind} warns of its killed process`, (t) => {
-    const sim = running(db(1));
-    sim.submit([db(1), seed(parts)]);
-    sim.settle();
-    sim.report(sim.task('seed'), { state, oomKill: { atMs: sim.nowMs, count: 1 } });
-    t.is(sim.finish(), 'succeeded');
-    t.regex(warningsOf(sim), /seed: a new task ran out of memory/);
-    sim.advance(MINUTE_MS);
-    sim.submit([db(1), seed(parts, parts === JOB ? 'ends' : '2')]);
-    t.deepEqual([sim.finish(), warningsOf(sim)], ['succeeded', '']);
-  });

@@ -1,0 +1,192 @@
+import type { TaskId } from '#proto/types/ids.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { type FirstStart, isCut } from '#proto/types/volumes/first-start.ts';
+import type { Change } from '../../store/changes.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { Controller, Scope } from '../controller.ts';
+import { servicesInScope } from '../in-scope.ts';
+import { isFirstAt, keepsData } from '../lifecycle.ts';
+import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
+import { servicesOfStack, stackOf } from '../stacks.ts';
+import { isOnNode } from '../volumes/bindings.ts';
+import { cutBy, finishedAtMs } from './judge.ts';
+import {
+  concerns,
+  cutStartsOf,
+  firstStartAt,
+  isGuarded,
+  isRecorded,
+  keepingOf,
+  keyOf,
+  type Place,
+  placesOf,
+  putFirstStarts,
+} from './records.ts';
+
+/** Limit on the tasks of a first start. Further replicas that share the data add nothing to what is known. */
+const TASKS_MAX = 16;
+
+/** A place with the tasks in scope that have it on their node and have not ended. */
+interface Use {
+  readonly place: Place;
+  readonly tasks: Task[];
+}
+
+/**
+ * Records when the first start with a volume or bind mount has begun, has finished or was cut short. It runs before the controllers
+ * that start a successor or delete a task, so that it sees the end of each task first.
+ */
+export const firstStartController: Controller = {
+  name: 'first-starts',
+  plan(view, { scope, nowMs }) {
+    const services = keepersIn(view, scope);
+    if (services.length === 0) return EMPTY_PLAN;
+    const steps = usesOf(view, services).map((use): Next & { readonly use: Use } => {
+      const next = nextOf(view, use, nowMs);
+      // The user may have emptied the data, so the next start is guarded, too.
+      return {
+        use,
+        ...(isKept(view, next.start) ? { start: { state: 'begun', taskIds: [] } as const } : next),
+      };
+    });
+    const changed = steps.flatMap(({ use: { place }, start }) =>
+      start === undefined || sameValue(start, storedAt(view, place)) ? [] : [[place, start] as const],
+    );
+    const held = steps.flatMap(({ use, start }) => (isCut(start) ? heldTasksOf(view, use, start) : []));
+    return joinPlans([
+      { changes: [...putFirstStarts(view, changed), ...[...new Set(held)].map(withdrawal)] },
+      waitUntil(steps.reduce((ms, { dueAtMs = ms }) => Math.min(ms, dueAtMs), Number.POSITIVE_INFINITY)),
+    ]);
+  },
+};
+
+/** The end of a deployment can finish the first starts of its stack. */
+function keepersIn(view: StoreView, scope: Scope): Service[] {
+  const ofStacks = [...scope.stacks].sort().flatMap((stack) => servicesOfStack(view, stack));
+  const all = new Map([...servicesInScope(view, scope), ...ofStacks].map((each) => [each.id, each]));
+  return [...all.values()].filter(
+    (service) => keepsData(view, service) || view.volumes.byService(service.id).some((row) => row.firstStart),
+  );
+}
+
+function usesOf(view: StoreView, services: readonly Service[]): Use[] {
+  const uses = new Map<string, Use>();
+  const at = ({ name, nodeId }: Place): Use =>
+    uses.getOrInsert(keyOf({ name, nodeId }), { place: { name, nodeId }, tasks: [] });
+  for (const { id, spec } of services) {
+    for (const volume of view.volumes.byService(id)) if (volume.data) at({ name: volume.id });
+    if (!isGuarded(spec)) continue;
+    for (const cut of cutStartsOf(view, spec)) at(cut);
+    for (const each of view.tasks.lazyByService(id)) {
+      if (isOnNode(each)) for (const place of placesOf(view, each.task)) at(place).tasks.push(each.task);
+      const ofNode = each.nodeId && view.nodes.get(each.nodeId)?.firstStarts;
+      for (const { name, taskIds } of ofNode || [])
+        if (taskIds.includes(each.task.id)) at({ name, nodeId: each.nodeId });
+    }
+  }
+  return [...uses.values()];
+}
+
+function storedAt(view: StoreView, place: Place): FirstStart | undefined {
+  const stored = firstStartAt(view, place);
+  if (stored === undefined || !('name' in stored)) return stored;
+  const { name: _, ...start } = stored;
+  return start;
+}
+
+interface Next {
+  readonly start?: FirstStart | undefined;
+  readonly dueAtMs?: number;
+}
+
+function nextOf(view: StoreView, { place, tasks }: Use, nowMs: number): Next {
+  const stored = storedAt(view, place) ?? newStartOf(view, place, tasks);
+  if (stored?.state !== 'begun') return { start: stored };
+  const listed = stored.taskIds.flatMap((id) => view.tasks.get(id) ?? []);
+  let { wasEmpty } = stored;
+  const open: { readonly task: Task; readonly owner: Service; readonly atMs: number }[] = [];
+  for (const task of new Map([...listed, ...tasks].map((each) => [each.id, each])).values()) {
+    const owner = view.services.get(task.serviceId);
+    if (owner === undefined || !isRecorded(owner)) continue;
+    const { hasWritten, foundEmpty } = writesAt(view, task, place);
+    const isFromEmpty = foundEmpty ?? wasEmpty;
+    const cut = hasWritten && isFromEmpty ? cutBy(view, owner, task, nowMs) : undefined;
+    if (cut && !isBeingLoaded(view, place))
+      return { start: { state: cut, taskIds: [task.id], ...namesOf(owner), sinceMs: task.createdAtMs } };
+    wasEmpty ||= foundEmpty;
+    if (!isTerminal(task.status.state)) open.push({ task, owner, atMs: finishedAtMs(view, owner, task) });
+  }
+  const waiting = open.filter(({ atMs }) => atMs > nowMs);
+  const [first] = waiting.length > 0 ? waiting : open;
+  const named = first && namesOf(first.owner);
+  const taskIds = open.slice(0, TASKS_MAX).map(({ task }) => task.id);
+  if (open.length > 0 && waiting.length === 0) return { start: { state: 'finished', taskIds, ...named } };
+  return {
+    start: { state: 'begun', taskIds, ...named, ...(wasEmpty && { wasEmpty }) },
+    dueAtMs: waiting.reduce((ms, { atMs }) => Math.min(ms, atMs), Number.POSITIVE_INFINITY),
+  };
+}
+
+/** Whether a deployment under way accepts the data of a first start that was cut short. Its own tasks must finish theirs. */
+function isKept({ deployments }: StoreView, start: FirstStart | undefined): boolean {
+  if (!isCut(start)) return false;
+  return [...deployments.unfinished.all()].some(
+    ({ status: { stage, keptStarts }, createdAtMs }) =>
+      stage !== 'waiting' && keptStarts?.includes(keepingOf(start)) && (start.sinceMs ?? 0) < createdAtMs,
+  );
+}
+
+function namesOf(service: Service): Pick<FirstStart, 'service' | 'stack'> {
+  const stack = stackOf(service);
+  return { service: service.spec.name, ...(stack !== undefined && { stack }) };
+}
+
+/** Returns undefined if a node's data has had its first start. */
+function newStartOf(view: StoreView, place: Place, tasks: readonly Task[]): FirstStart | undefined {
+  const begins = (task: Task): boolean =>
+    task.status.state < TaskState.Running && isFirstAt(view, task, place);
+  if (place.nodeId !== undefined) return tasks.some(begins) ? { state: 'begun', taskIds: [] } : undefined;
+  return {
+    state: 'begun',
+    taskIds: [],
+    ...(view.volumes.get(place.name)?.data?.isUnused && { wasEmpty: true }),
+  };
+}
+
+/** Returns what a task's node has seen at a place. `foundEmpty` is undefined if older files may come from the image or the first start. */
+function writesAt(
+  view: StoreView,
+  task: Task,
+  { name }: Place,
+): { hasWritten: boolean; foundEmpty?: boolean } {
+  const { state, container, writes = [] } = task.status;
+  // A node that is gone reports nothing.
+  if (state === TaskState.Orphaned) return { hasWritten: container !== undefined };
+  const mounts = writes.length === 0 ? [] : placesOf(view, task).filter((each) => each.name === name);
+  const own = writes.filter(({ target }) => mounts.some((each) => each.target === target));
+  if (own.some(({ wasEmpty }) => wasEmpty)) return { hasWritten: true, foundEmpty: true };
+  return {
+    hasWritten: own.length > 0,
+    ...(mounts.some((each) => each.isOfProject) && { foundEmpty: false }),
+  };
+}
+
+/** The restore of a dump begins again by itself after an interruption. */
+function isBeingLoaded({ volumes }: StoreView, { name }: Place): boolean {
+  return volumes.get(name)?.data?.pendingLoad !== undefined;
+}
+
+/** Returns the tasks that were prepared before a first start was cut short. Their successors wait without a node, and say why. */
+function heldTasksOf({ services }: StoreView, { place, tasks }: Use, cut: FirstStart): TaskId[] {
+  const isHeld = (task: Task): boolean => {
+    const spec = services.get(task.serviceId)?.spec;
+    return task.status.state < TaskState.Starting && spec !== undefined && concerns(spec, place.nodeId, cut);
+  };
+  return tasks.filter((task) => !isAskedToStop(task) && isHeld(task)).map(({ id }) => id);
+}
+
+function withdrawal(taskId: TaskId): Change {
+  return { kind: 'setDesired', taskId, desired: TaskState.Shutdown };
+}

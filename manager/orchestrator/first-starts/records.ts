@@ -1,0 +1,176 @@
+import { acceptanceOf } from '#proto/types/acceptance.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { Node, Service, Task } from '#proto/types/objects.ts';
+import { followsCompose, isOneOff, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { isJob, isWrittenVolume, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
+import { CUTS, type Cut, type FirstStart, isCut } from '#proto/types/volumes/first-start.ts';
+import { hostFoldersIn, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import { isBoundTo, namedMountsOf } from '#proto/types/volumes/rules.ts';
+import type { Change } from '../../store/changes.ts';
+import { withoutStoredFields } from '../../store/unstored.ts';
+import type { StoreView } from '../../store/view.ts';
+import { nodeNameOf } from '../slots.ts';
+import { mountsOf } from '../volumes/bindings.ts';
+
+/* Reads and writes the stored first starts. A followed volume has its own; a node has those of its other data. */
+
+/** Limit on the first starts of a node. Those that were cut short outlive their services. */
+const OF_NODE_MAX = 200;
+
+/** A followed volume, or, with `nodeId`, a bind mount or another volume on that node. */
+export interface Place {
+  readonly name: string;
+  readonly nodeId?: NodeId | undefined;
+}
+
+export interface MountedPlace extends Place {
+  readonly target: string;
+  /** A directory of the project begins with the project's files. */
+  readonly isOfProject: boolean;
+}
+
+export type CutStart = Place & FirstStart & { readonly state: Cut };
+
+export function keyOf({ name, nodeId = '' as NodeId }: Place): string {
+  return `${nodeId}/${name}`;
+}
+
+/** Returns the data to which a task can write. That of a node is left out until the task has one. */
+export function placesOf(view: StoreView, task: Task): MountedPlace[] {
+  const { nodeId } = task;
+  const named = mountsOf(view, task);
+  const mounts = view.revision(task.serviceId, task.specVersion)?.task.container.mounts ?? [];
+  return mounts.flatMap((given) => {
+    const mount = named.find(({ target }) => target === given.target) ?? given;
+    const name = writtenNameOf(mount);
+    if (name === undefined) return [];
+    const isOfProject = volumeSettingsOf(mount.volume).folder !== undefined;
+    const place = { name, target: mount.target, isOfProject };
+    const volume = view.volumes.get(name);
+    if (volume && isBoundTo(volume, task)) return place;
+    return nodeId === undefined ? [] : { ...place, nodeId };
+  });
+}
+
+function writtenNameOf(mount: Mount): string | undefined {
+  const [folder] = hostFoldersIn([mount]);
+  if (folder !== undefined) return folder.writes ? folder.path : undefined;
+  return isWrittenVolume(mount) ? mount.source : undefined;
+}
+
+export function firstStartAt(view: StoreView, { name, nodeId }: Place): FirstStart | undefined {
+  if (nodeId === undefined) return view.volumes.get(name)?.firstStart;
+  return view.nodes.get(nodeId)?.firstStarts?.find((each) => each.name === name);
+}
+
+/** Returns the changes that store first starts, one for each row. */
+export function putFirstStarts(view: StoreView, starts: readonly (readonly [Place, FirstStart])[]): Change[] {
+  return [...Map.groupBy(starts, ([{ nodeId }]) => nodeId)].flatMap(([nodeId, own]): Change[] => {
+    if (nodeId === undefined)
+      return own.flatMap(([{ name }, firstStart]) => {
+        const row = view.volumes.get(name);
+        return row ? { kind: 'putVolume', volume: { ...withoutStoredFields(row), firstStart } } : [];
+      });
+    const row = view.nodes.get(nodeId);
+    if (row === undefined) return [];
+    const { firstStarts: before = [], ...node } = withoutStoredFields(row);
+    const firstStarts = [
+      ...before.filter((each) => !own.some(([{ name }]) => name === each.name)),
+      ...own.flatMap(([{ name }, start]) => (start.state === 'finished' ? [] : { ...start, name })),
+    ].slice(-OF_NODE_MAX);
+    return [{ kind: 'putNode', node: { ...node, ...(firstStarts.length > 0 && { firstStarts }) } }];
+  });
+}
+
+/** Whether the first starts of a service are recorded. A job tells by its exit code whether it has finished. */
+export function isGuarded(spec: ServiceSpec): boolean {
+  return followsCompose(spec) && !isJob(spec.mode) && !isOneOff(spec);
+}
+
+/** A service that was done with exit code 0 is meant to run again on its data. */
+export function isRecorded({ spec, seenAs }: Service): boolean {
+  return isGuarded(spec) && seenAs !== 'step';
+}
+
+/** Whether a task is in a first start that has not finished, although it may count as running. */
+export function isFilling(view: StoreView, task: Task): boolean {
+  return placesOf(view, task).some((place) => {
+    const start = firstStartAt(view, place);
+    return start?.state === 'begun' && start.taskIds.includes(task.id);
+  });
+}
+
+/** Returns the first starts that were cut short, of the data to which the tasks of a spec would write. */
+export function cutStartsOf(view: StoreView, spec: ServiceSpec): CutStart[] {
+  const written = (spec.task.container.mounts ?? []).flatMap((mount) => writtenNameOf(mount) ?? []);
+  if (written.length === 0 || !isGuarded(spec)) return [];
+  const names = new Set([
+    ...written,
+    ...(written.some((name) => name.includes('{{')) ? namesBySlot(spec) : []),
+  ]);
+  const ofVolumes = [...names].flatMap((name) => {
+    const start = view.volumes.get(name)?.firstStart;
+    return isCut(start) ? { ...start, name } : [];
+  });
+  const ofNodes = [...view.nodes.all()].flatMap(({ id: nodeId, firstStarts = [] }) =>
+    firstStarts
+      .filter((start) => names.has(start.name) && concerns(spec, nodeId, start))
+      .flatMap((start) => (isCut(start) ? { ...start, nodeId } : [])),
+  );
+  return [...ofVolumes, ...ofNodes];
+}
+
+/** Whether a first start on a node keeps a service from starting. Other nodes have other directories with the same path. */
+export function concerns(spec: ServiceSpec, nodeId: NodeId | undefined, { service }: FirstStart): boolean {
+  return nodeId === undefined || service === spec.name || nodeId === tiedNodeOf(spec);
+}
+
+function namesBySlot({ name, labels = {}, task, mode }: ServiceSpec): string[] {
+  const revision = { serviceId: '' as ServiceId, serviceName: name, serviceLabels: labels, task };
+  const slots = mode.kind === 'replicated' ? Array.from({ length: mode.replicas }, (_, at) => at + 1) : [0];
+  return slots.flatMap((slot) => namedMountsOf(revision, slot).flatMap((each) => writtenNameOf(each) ?? []));
+}
+
+/** Returns the first start that keeps a task from starting, because its data may be incomplete. */
+export function cutStartOf(view: StoreView, task: Task): CutStart | undefined {
+  const spec = view.services.get(task.serviceId)?.spec;
+  if (!spec?.task.container.mounts?.some(writtenNameOf) || !isGuarded(spec)) return undefined;
+  for (const { name, nodeId } of placesOf(view, task)) {
+    const start = firstStartAt(view, { name, nodeId });
+    if (isCut(start)) return { ...start, name, nodeId };
+  }
+  const isOnAnyNode = task.nodeId === undefined && [...view.nodes.all()].some(hasCutStart);
+  return isOnAnyNode ? cutStartsOf(view, spec).find(({ nodeId }) => nodeId) : undefined;
+}
+
+function hasCutStart({ firstStarts }: Node): boolean {
+  return firstStarts?.some(isCut) === true;
+}
+
+/** Returns a text such as `volume shop_data may be incomplete: shop_db was killed in its first start`. */
+export function cutText(view: StoreView, cut: CutStart): string {
+  return `${placeText(view, cut)} may be incomplete: ${cut.service} ${CUTS[cut.state]} in its first start`;
+}
+
+function placeText({ nodes }: StoreView, { name, nodeId }: Place): string {
+  const kind = name.startsWith('/') ? 'directory' : 'volume';
+  return `${kind} ${name}${nodeId === undefined ? '' : ` on ${nodeNameOf(nodes, nodeId)}`}`;
+}
+
+/** Returns the words by which a deployment keeps the data as it is. */
+export function keepingOf({ stack = '', service = '' }: Pick<FirstStart, 'stack' | 'service'>): string {
+  return acceptanceOf('unfinished-start', shortName(stack, service));
+}
+
+export function waysOnText(cut: CutStart): string {
+  const deploy = `deploy with --accept ${keepingOf(cut)}`;
+  return cut.nodeId === undefined
+    ? `To begin again with an empty volume, run "shoal volume reset ${cut.name}". To keep the data, ${deploy}`
+    : `To begin again, empty it first. To go on with what it has, ${deploy}`;
+}
+
+/** Says what has happened, and names both ways on. */
+export function cutAdviceOf(view: StoreView, cut: CutStart): string {
+  return `${cutText(view, cut)}. ${waysOnText(cut)}`;
+}
