@@ -84,6 +84,8 @@ export interface TaskController {
   setLifecycle?(lifecycle: AssignedTask['lifecycle']): void;
   /** Absent without the label `shoal.traffic.check`. */
   readonly traffic?: TaskTraffic | undefined;
+  /** Resolves with `TaskStatus.writes`, and never rejects. Returns undefined if the task is not in a first start. */
+  writes?(): Promise<NonNullable<TaskStatus['writes']>> | undefined;
   phase(): TaskPhase;
   info(): RunInfo;
   /** Absent if the executor's tasks have no network. */

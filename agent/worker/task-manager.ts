@@ -4,7 +4,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { AssignedTask } from '#proto/types/assignments.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
-import { TaskFaultError, TaskState } from '#proto/types/states.ts';
+import { isTerminal, TaskFaultError, TaskState } from '#proto/types/states.ts';
 import { type TaskController, type TaskExit, TemporaryError, type TrafficResult } from '../exec/executor.ts';
 import {
   exitError,
@@ -147,7 +147,7 @@ export class TaskManager implements AsyncDisposable {
       action === 'wait' ? Promise.all([this.#followRoutes(signal), this.#followTraffic(signal)]) : undefined;
     try {
       const status = await this.#call(action, to, signal);
-      if (!this.#closing.signal.aborted) this.#move(status);
+      if (!this.#closing.signal.aborted) await this.#moveWithWrites(status);
     } catch (error) {
       if (!signal.aborted) await this.#failed(action, error);
     } finally {
@@ -211,8 +211,17 @@ export class TaskManager implements AsyncDisposable {
     if (status !== this.#status) {
       this.#status = status;
       saved(status);
+      if (status.oomKill && !status.writes) void this.#reportWrites();
     }
     return true;
+  }
+
+  /** A task without a health check runs during its first start, and may survive the kill of its import. */
+  async #reportWrites(): Promise<void> {
+    const writes = await this.#modules.controller.writes?.();
+    if (!writes?.length || this.#status.state !== TaskState.Running || this.#closing.signal.aborted) return;
+    this.#status = { ...this.#status, writes };
+    this.#modules.saved(this.#status);
   }
 
   async #call(action: TaskAction, to: TaskState, signal: AbortSignal): Promise<TaskStatus> {
@@ -276,7 +285,16 @@ export class TaskManager implements AsyncDisposable {
     const { controller, clock } = this.#modules;
     const fault = error instanceof TaskFaultError ? error.fault : undefined;
     const info = { ...controller.info(), ...(fault && { fault }) };
-    this.#move(failedStatus(this.#status, messageOf(error), clock.wallMs(), info));
+    await this.#moveWithWrites(failedStatus(this.#status, messageOf(error), clock.wallMs(), info));
+  }
+
+  /** The managers must learn of the end of a first start together with what it has left behind. */
+  async #moveWithWrites(status: TaskStatus): Promise<void> {
+    const isDue = isTerminal(status.state) || status.oomKill !== undefined;
+    const search = isDue ? this.#modules.controller.writes?.() : undefined;
+    const writes = search ? await search : [];
+    if (search && this.#closing.signal.aborted) return;
+    this.#move(writes.length > 0 ? { ...status, writes } : status);
   }
 
   /**

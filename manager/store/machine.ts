@@ -222,6 +222,7 @@ function hashed(table: TableName, row: object): object {
         fault: undefined,
         openPorts: undefined,
         oomKill: undefined,
+        writes: undefined,
         hasListened: undefined,
         hasWrittenFiles: undefined,
       },
@@ -232,7 +233,11 @@ function hashed(table: TableName, row: object): object {
   }
   if (table === 'node') {
     const { description } = row as Node;
-    return { ...row, description: description && { ...description, routedSubnets: undefined } };
+    return {
+      ...row,
+      firstStarts: undefined,
+      description: description && { ...description, routedSubnets: undefined },
+    };
   }
   if (table === 'volume') {
     const { data, operation, lastBackup, copies, standby } = row as Volume;
@@ -240,6 +245,7 @@ function hashed(table: TableName, row: object): object {
       ...row,
       sharedLabels: undefined,
       files: undefined,
+      firstStart: undefined,
       lastPause: undefined,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
       losses: undefined,
@@ -272,7 +278,17 @@ function hashed(table: TableName, row: object): object {
       wasStopped: undefined,
     }));
     const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };
-    return { ...row, status: { ...status, changed, movedPorts: undefined, ...ofFiles } };
+    return {
+      ...row,
+      status: {
+        ...status,
+        changed,
+        movedPorts: undefined,
+        keptStarts: undefined,
+        unjudged: undefined,
+        ...ofFiles,
+      },
+    };
   }
   return table === 'revision' ? { ...row, author: undefined, verdict: undefined, isRestart: undefined } : row;
 }

@@ -8,6 +8,7 @@ import type { Reach } from '#proto/types/reach.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import { TaskFaultError } from '#proto/types/states.ts';
+import type { MountWrite } from '#proto/types/volumes/first-start.ts';
 import { authForMounted } from '#proto/types/volumes/mounted-images.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
@@ -35,6 +36,7 @@ import { trafficOf } from './container-traffic.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
 import { ListenWatch } from './listen-watch.ts';
+import { mountWritesOf } from './mount-writes.ts';
 import { reportOomKills } from './oom-reports.ts';
 import { OpenPorts, type OpenPortsModules } from './open-ports.ts';
 import { PortDelivery } from './port-delivery.ts';
@@ -84,6 +86,8 @@ export class ContainerController implements TaskController {
   readonly #modules: ContainerControllerModules;
   #lifecycle: TaskLifecycle | undefined;
   #startsClosed = false;
+  /** A user may remove the container by force, and its writes must be found all the same. */
+  #started: ContainerSummary | undefined;
   readonly #hasLifecycle = Promise.withResolvers<void>();
   /** The conflicts that were found when the task's volumes were filled. */
   #folderWarnings: readonly string[] = [];
@@ -155,6 +159,7 @@ export class ContainerController implements TaskController {
       await this.#reach.beforeStart(id, explain, signal);
       await this.#startContainer(id);
     }
+    this.#started = this.#container();
     this.#announceExit(id);
     const hookFailure = await this.#hooks.postStart(id, signal, explain);
     if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, explain, signal);
@@ -266,7 +271,8 @@ export class ContainerController implements TaskController {
   }
 
   async wait(signal: AbortSignal, changed: () => void = () => undefined): Promise<TaskExit> {
-    const { id } = this.#mustHave();
+    this.#started = this.#mustHave();
+    const { id } = this.#started;
     this.#guardRestart(id);
     this.#announceExit(id);
     const ended = new AbortController();
@@ -366,6 +372,11 @@ export class ContainerController implements TaskController {
     if (lifecycle !== undefined) this.#hasLifecycle.resolve();
     const container = this.#container();
     if (container?.state.Running) this.#guardRestart(container.id);
+  }
+
+  writes(): Promise<MountWrite[]> | undefined {
+    const container = this.#lifecycle?.isFirstStart ? (this.#container() ?? this.#started) : undefined;
+    return container && mountWritesOf(container, this.#modules.clock);
   }
 
   phase(): TaskPhase {

@@ -1,4 +1,3 @@
-import { withInheritedData } from '../inherited-pins.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
@@ -6,6 +5,8 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { Pin } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
+import { cutAdviceOf, cutStartOf } from '../first-starts/records.ts';
+import { withInheritedData } from '../inherited-pins.ts';
 import { nodeNameOf } from '../slots.ts';
 import { nodesWithFolder } from './adoption.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode, mountsOf, tasksByVolume } from './bindings.ts';
@@ -23,6 +24,8 @@ const NAMES_MAX = 5;
 /** Returns the node for a pending task, or why it must wait; undefined if the scheduler is free to choose. */
 export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
   const pin = volumePinOf(view, task);
+  const cut = typeof pin === 'string' ? undefined : cutStartOf(view, task);
+  if (cut !== undefined) return cutAdviceOf(view, cut);
   const own = typeof pin === 'string' || pin?.required ? pin : (hostFolderPinOf(view, task) ?? pin);
   return typeof own === 'string' ? own : withInheritedData(view, task, own);
 }

@@ -103,16 +103,41 @@ test.serial(
   },
 );
 
-test.serial('lifecycle: the next success warns of an import that a user has stopped', async (t) => {
+test.serial(
+  'lifecycle: an import that was stopped or killed is begun again or accepted, and never served silently',
+  async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withSharedPair(t, async (cluster) => {
+      const { deploy, inDb, shoal } = await projectOn(cluster);
+      const db = `db: {${DB}, healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, start_period: 5m}}`;
+      const importRuns = () =>
+        waitFor('the import runs', async () => (await inDb('test -e /data/rows')) === 'exit 0');
+      const WAYS = /shoal volume reset shop_data.*--accept unfinished-start:db.*exit 1$/s;
+      await deploy(db, '1', '--detach');
+      await importRuns();
+      await shoal(['stack', 'abort', 'shop']);
+      await shoal(['stop', 'db', '--force', '--yes']);
+      t.regex(await shoal(['status']), /shop_db was stopped in its first start/);
+      t.regex(await shoal(['start', 'db', '--yes']), WAYS);
+      t.regex(await deploy(db, '1', '--yes'), WAYS);
+      t.regex(await shoal(['volume', 'reset', 'shop_data', '--yes', '--detach']), /exit 0$/);
+      await deploy(db, '1', '--detach');
+      await importRuns();
+      await inDb('kill -9 -1');
+      t.regex(await shoal(['stack', 'wait', 'shop']), /shop_db was killed in its first start.*exit 1$/s);
+      t.regex(await deploy(db, '1', '--accept', 'unfinished-start:db'), /exit 0$/);
+      t.is(await inDb('cat /data/rows'), '1\nexit 0');
+    });
+  },
+);
+
+test.serial('lifecycle: a first start that has written nothing leaves no danger', async (t) => {
   t.timeout(TEST_MS_MAX);
   await withSharedPair(t, async (cluster) => {
-    const { deploy, inDb, shoal } = await projectOn(cluster);
-    const db = `db: {${DB}, healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: 1}}`;
-    t.regex(await deploy(db), /Still running.*shop_db/s);
-    await shoal(['stop', 'db', '--force', '--yes']);
-    await shoal(['start', 'db', '--yes']);
-    t.regex(await deploy(db), /it was stopped in its first start.*exit 0$/s);
-    t.is(await inDb('cat /data/rows'), '1\nexit 0');
+    const { deploy } = await projectOn(cluster);
+    const db = `db: {${BASE}, volumes: ["data:/data"], command: [sh, -ec, 'mkdir -p /data/18; [ $$V = 2 ]; exec sleep 999']}`;
+    t.regex(await deploy(db), /exit code 1.*exit 1$/s);
+    t.regex(await deploy(db, '2'), /succeeded.*exit 0$/s);
   });
 });
 
@@ -153,7 +178,7 @@ for (const [cause, services] of Object.entries({
   });
 
 test.serial(
-  'lifecycle: a crashed first start and a closed port end their deployment with warnings',
+  'lifecycle: a closed port ends its deployment with a warning, also after a crash that has written no file',
   async (t) => {
     t.timeout(TEST_MS_MAX);
     await withSharedPair(t, async (cluster) => {
@@ -162,7 +187,6 @@ test.serial(
       const output = await deploy(
         `db: {${BASE}, ports: ["8080:80"], volumes: ["data:/data"], command: ${command}}`,
       );
-      t.regex(output, /crashed or was restarted in its first start/);
       t.regex(output, /nothing listens on port 80\/tcp yet.*exit 0$/s);
     });
   },
