@@ -275,6 +275,7 @@ function hashed(table: TableName, row: object): object {
       isKept: undefined,
       isDeferred: undefined,
       isCutShort: undefined,
+      wasStep: undefined,
       wasStopped: undefined,
     }));
     const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };

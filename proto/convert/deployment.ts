@@ -86,6 +86,7 @@ const changedService = messageConverter<types.ChangedService, wire.ChangedServic
   isKept: optional(flag),
   isDeferred: optional(flag),
   isCutShort: optional(flag),
+  wasStep: optional(flag),
   wasStopped: optional(flag),
   requestsBefore: optional(messageConverter('requests', { requests: uint64, serverErrors: uint64 })),
 });

@@ -29,12 +29,16 @@ export function stepsLeftRunning(
     .filter(({ untilMs }) => untilMs > sinceMs);
 }
 
-/** Marks a service whose tasks a deployment stops now, if one of them is a step that has not finished. */
+/** Marks a step whose tasks a deployment stops now, and tells whether one of them has not finished. */
 export function cutMarkOf(
   { view, deployment, nowMs }: StepInput,
   service: Service,
-): Pick<ChangedService, 'isCutShort'> {
+): Pick<ChangedService, 'isCutShort' | 'wasStep'> {
+  if (!isStep(service)) return {};
   const inherited = deployment.status.changed.find((each) => each.serviceId === service.id && each.isPending);
   const isOwnWork = !isJob(service.spec.mode) || inherited?.action === 'run';
-  return isOwnWork && stepsEndAtMs(stateOf(view, service), nowMs) > 0 ? { isCutShort: true } : {};
+  return {
+    wasStep: true,
+    ...(isOwnWork && stepsEndAtMs(stateOf(view, service), nowMs) > 0 && { isCutShort: true }),
+  };
 }

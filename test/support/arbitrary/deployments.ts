@@ -54,6 +54,7 @@ const changedService = object<types.ChangedService>(
     isKept: flag,
     isDeferred: flag,
     isCutShort: flag,
+    wasStep: flag,
     wasStopped: flag,
     requestsBefore: object({ requests: count, serverErrors: count }, {}),
   },
