@@ -5,6 +5,13 @@ import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { rebalancingRefusal } from '#scheduler/rebalance.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { roomMarkOf } from '../orchestrator/rollout/room.ts';
+import {
+  isRevoked,
+  rotatedVersionOf,
+  secretAndConfigIdsOf,
+  versionOf,
+  withReferences,
+} from '../orchestrator/secret-versions.ts';
 import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
 import { stackOf } from '../orchestrator/stacks.ts';
 import { requestedRollback } from '../orchestrator/updates/stable-revision.ts';
@@ -41,6 +48,7 @@ export class Rollouts {
       if (previousSpec === undefined)
         throw refused(`service ${spec.name} (${id}) does not have a previous spec`);
       refuseFailedSpec(view, service);
+      refuseRevoked(view, service, previousSpec);
       refuseOverwrittenChange(view, service, previousSpec);
       checkClusterState(store.view(), previousSpec, id);
       checkRoutes(view, { written: [previousSpec], nowMs: clock.wallMs() });
@@ -86,8 +94,10 @@ export class Rollouts {
    * Restores an earlier spec of a service, which then rolls out as a normal update, or as a rollback if an update would wait
    * for dependencies. Throws the errors of Services.update; on an error nothing is changed.
    */
-  async restore(service: Service, spec: ServiceSpec): Promise<void> {
+  async restore(service: Service, earlier: ServiceSpec): Promise<void> {
     const { store, mutex, numbering, clock } = this.#modules;
+    const spec = withReferences(earlier, (each) => rotatedVersionOf(store.view(), each.id));
+    refuseRevoked(store.view(), service, spec);
     const { id, version } = service;
     const scaled = withAllowedScale(spec, service.spec).spec;
     const changes = [
@@ -139,6 +149,18 @@ function refuseFailedSpec(view: StoreView, service: Service): void {
   throw refused(
     `service ${name} was rolled back already, and its previous spec, revision ${previous.number}, is the one that was undone: to choose a revision, run "shoal service history ${name}" and "shoal service rollback ${name} REVISION"`,
   );
+}
+
+/** Only another rotation ends a rotation: the old value may have leaked. */
+function refuseRevoked(view: StoreView, { spec }: Service, restored: ServiceSpec): void {
+  const present = secretAndConfigIdsOf(spec.task);
+  const revoked = secretAndConfigIdsOf(restored.task)
+    .flatMap((id) => view.secrets.get(id) ?? view.configs.get(id) ?? [])
+    .find((version) => isRevoked(version.spec) && !present.includes(version.id));
+  if (revoked !== undefined)
+    throw refused(
+      `service ${spec.name} cannot roll back to a value of ${versionOf(revoked.spec)} that was rotated. To restore other settings, run "shoal service history ${spec.name}" and "shoal service rollback ${spec.name} REVISION". To restore the value, rotate again`,
+    );
 }
 
 function hasGoneBack({ deployments }: StoreView, service: Service, number: number | undefined): boolean {

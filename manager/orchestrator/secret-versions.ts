@@ -11,6 +11,7 @@ import {
 import { isAskedToStop, isTerminal } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
+import { stackOf } from './stacks.ts';
 
 /*
  * Versions of a secret or config. The current version has the name. The others are called `NAME.1`, `NAME.2`, …, and
@@ -139,4 +140,18 @@ export function withReferences(
       .map((key) => [key, container[key]?.map((reference) => ({ ...reference, id: idOf(reference) }))]),
   );
   return { ...spec, task: { ...spec.task, container: { ...container, ...replaced } } };
+}
+
+/** Returns the version that the last rotation has put in the place of this one; the same id if none has, or that version is gone. */
+export function rotatedVersionOf(view: StoreView, id: SecretOrConfigId): SecretOrConfigId {
+  const table = view.secrets.get(id) ? view.secrets : view.configs;
+  const version = table.get(id);
+  if (version === undefined || !isRevoked(version.spec)) return id;
+  const name = versionOf(version.spec) ?? version.spec.name;
+  const [oldest] = [...table.all()]
+    .filter(
+      (each) => answersToName(each, name) && stackOf(each) === stackOf(version) && !isRevoked(each.spec),
+    )
+    .sort((a, b) => a.createdAtMs - b.createdAtMs);
+  return oldest?.id ?? id;
 }

@@ -109,8 +109,7 @@ async function isRotated(t: ExecutionContext, cluster: E2eCluster): Promise<void
     /Service converged: \w+/,
   );
   t.is(await say(cluster, 'cat /run/secrets/password'), 'second');
-  await cluster.docker('m1', 'service', 'rollback', '-q', 'web');
-  t.is(await say(cluster, 'cat /run/secrets/password'), PASSWORD);
+  await t.throwsAsync(cluster.docker('m1', 'service', 'rollback', '-q', 'web'), { message: /was rotated/ });
   await cluster.docker('m1', 'service', 'rm', 'web');
   await cluster.docker('m1', 'secret', 'rm', 'password', 'password.1', 'key');
   await cluster.docker('m1', 'config', 'rm', 'site');

@@ -10,9 +10,8 @@ import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { examineService, explainService } from '../../orchestrator/explain/service.ts';
-import { mayEnd } from '../../orchestrator/roles.ts';
 import { desiredOf } from '../../orchestrator/rollout/readiness.ts';
-import { placedCountOf, slotsWithoutRoom } from '../../orchestrator/rollout/room.ts';
+import { mustRun, placedCountOf, slotsWithoutRoom } from '../../orchestrator/rollout/room.ts';
 import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
 import type { Slot } from '../../orchestrator/slots.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
@@ -158,7 +157,7 @@ function keepsReplicas(before: StoreView, after: ServiceState): boolean {
   const service = before.services.get(after.service.id);
   const state = service && new ServiceState(before, service);
   const least = state?.slotKeys.length ? placedCountOf(state) : 1;
-  return placedCountOf(after) >= Math.max(least, mayEnd(after.service) ? 1 : 0);
+  return placedCountOf(after) >= Math.max(least, mustRun(after.service) ? 1 : 0);
 }
 
 function waitingTaskOf(state: ServiceState, excused: readonly Slot[]): WaitingTask | undefined {

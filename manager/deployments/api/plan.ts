@@ -100,12 +100,7 @@ export async function planStack(
       ...restartNotices(outline),
       ...(effects.Problems.length > 0 ? [] : roomWarningsOf(copy.view(), outline.deployment)).map(asWarning),
       ...[...warningsOf(before, outline, nowMs), ...clashWarnings(before, outline), ...broken].map(asWarning),
-      ...[
-        ...unwritten,
-        ...stopNotes(before, outline),
-        ...waitsOf(before, outline),
-        ...stepNotes(before, outline, nowMs),
-      ].map(asNote),
+      ...[...unwritten, ...(isIdle ? [] : waitNotes(before, outline, nowMs))].map(asNote),
     ]),
     ...stoppedFieldOf(before, outline.deployment),
     PlannedOn: stackVersionOf(before, stack),
@@ -251,6 +246,10 @@ function warningsOf(view: StoreView, { writes }: Outline, nowMs: number): string
     ...certificateWarnings(view, spec, nowMs),
     ...admissionWarnings(view, id, spec),
   ]);
+}
+
+function waitNotes(view: StoreView, outline: Outline, nowMs: number): string[] {
+  return [...stopNotes(view, outline), ...waitsOf(view, outline), ...stepNotes(view, outline, nowMs)];
 }
 
 function waitsOf(view: StoreView, { deployment, down }: Outline): string[] {

@@ -1,9 +1,7 @@
 import { ACCEPT_LABEL } from '#proto/types/acceptance.ts';
-import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { revisionsOf } from '../../control/revisions.ts';
-import { answersToName, isRevoked, versionOf, withReferences } from '../../orchestrator/secret-versions.ts';
-import { stackOf } from '../../orchestrator/stacks.ts';
+import { rotatedVersionOf, withReferences } from '../../orchestrator/secret-versions.ts';
 import { isUnchanged } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import {
@@ -76,18 +74,4 @@ function withLabelsFrom(
     ),
   ];
   return { ...spec, labels: Object.fromEntries(labels) };
-}
-
-/** Returns the version that the last rotation has put in the place of this one; the same id if none has, or that version is gone. */
-export function rotatedVersionOf(view: StoreView, id: SecretOrConfigId): SecretOrConfigId {
-  const table = view.secrets.get(id) ? view.secrets : view.configs;
-  const version = table.get(id);
-  if (version === undefined || !isRevoked(version.spec)) return id;
-  const name = versionOf(version.spec) ?? version.spec.name;
-  const [oldest] = [...table.all()]
-    .filter(
-      (each) => answersToName(each, name) && stackOf(each) === stackOf(version) && !isRevoked(each.spec),
-    )
-    .sort((a, b) => a.createdAtMs - b.createdAtMs);
-  return oldest?.id ?? id;
 }

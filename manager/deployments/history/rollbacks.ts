@@ -10,7 +10,12 @@ import { versionsOfDeployment } from '../../control/routes/change.ts';
 import { stackRouteProblems } from '../../control/routes/checks.ts';
 import { checkClusterState, type ServicesModules } from '../../control/services.ts';
 import { idsNamedByLabels } from '../../orchestrator/routes/files.ts';
-import { isRevoked, secretAndConfigIdsOf, versionOf } from '../../orchestrator/secret-versions.ts';
+import {
+  isRevoked,
+  rotatedVersionOf,
+  secretAndConfigIdsOf,
+  versionOf,
+} from '../../orchestrator/secret-versions.ts';
 import { leavingServices, servicesOfStack, stackOf } from '../../orchestrator/stacks.ts';
 import { directoriesToWrite, volumeExpectations } from '../../orchestrator/volumes/directories.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
@@ -25,7 +30,7 @@ import { changesToBegin } from '../plan/controller.ts';
 import { writesServices } from '../plan/members.ts';
 import type { HistoryEntry } from './history.ts';
 import { withNewestLogins } from './logins.ts';
-import { releaseSpecsOf, rotatedVersionOf } from './release.ts';
+import { releaseSpecsOf } from './release.ts';
 import { rollbackTargetOf } from './rollback-target.ts';
 import { wholeSpecOf } from './whole-spec.ts';
 

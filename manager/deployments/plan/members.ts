@@ -11,9 +11,8 @@ import { arePeers } from '../../orchestrator/dependencies/peers.ts';
 import { lostRunOf } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../../orchestrator/jobs.ts';
-import { mayEnd } from '../../orchestrator/roles.ts';
 import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
-import { placedCountOf } from '../../orchestrator/rollout/room.ts';
+import { mustRun, placedCountOf } from '../../orchestrator/rollout/room.ts';
 import { isFinishedByRollback, openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
 import { withPrerequisites } from '../../orchestrator/steps.ts';
@@ -190,7 +189,7 @@ function needsStopped({ view, service }: ServiceState): boolean {
 
 /** Whether all replicas of a service wait for a node, which no deployment can change. A step that waits holds up others. */
 function lacksRoom(state: ServiceState): boolean {
-  return state.slotKeys.length > 0 && placedCountOf(state) === 0 && !mayEnd(state.service);
+  return state.slotKeys.length > 0 && placedCountOf(state) === 0 && !mustRun(state.service);
 }
 
 /** Whether the deployment has given a member its wanted spec, or has restarted it. */

@@ -1,9 +1,10 @@
 import { memoize } from '#proto/base/memoize.ts';
-import type { Task, UpdateStatus } from '#proto/types/objects.ts';
+import type { Service, Task, UpdateStatus } from '#proto/types/objects.ts';
+import { followsCompose } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { compareAge, type SlotKey } from '#scheduler/slots.ts';
-import { mayEnd } from '../roles.ts';
+import { isStep, mayEnd } from '../roles.ts';
 import { currentUpdateOf, type ServiceState } from '../service-state.ts';
 import { activeOf, isUnplaced, newestOf, type Slot, tasksStillStopping } from '../slots.ts';
 import { isBeingDeployed } from '../stacks.ts';
@@ -67,9 +68,14 @@ const waitingKeysOf = memoize(new WeakMap<ServiceState, (count: number) => Set<S
 function leastPlacedOf({ view, service, slotKeys }: ServiceState): number {
   const update = currentUpdateOf(service);
   const isDeployed = isBeingDeployed(view, service);
-  const least = isDeployed && update?.placedBefore === 0 && !mayEnd(service) ? 0 : 1;
+  const least = isDeployed && update?.placedBefore === 0 && !mustRun(service) ? 0 : 1;
   if (update === undefined || update.completedAtMs !== undefined) return isDeployed ? least : slotKeys.length;
   return Math.max(least, update.placedBefore ?? slotKeys.length);
+}
+
+/** Whether others may wait for the end of a service, so that no deployment passes over it. Docker's services have no roles. */
+export function mustRun(service: Service): boolean {
+  return followsCompose(service.spec) ? isStep(service) : mayEnd(service);
 }
 
 /** Says which replicas wait for a node, and why; undefined if none does. */

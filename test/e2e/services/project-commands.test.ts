@@ -113,5 +113,6 @@ async function checkStopped(t: ExecutionContext, { shoal, deploy, directory }: P
   await deploy('4', '--only web,migrate');
   t.regex(await shoal('stack ps'), /\nworker +stopped$/m);
   writeFileSync(join(directory, 'compose.override.yaml'), 'services: {web: {depends_on: [worker]}}');
-  t.regex(await deploy('4', '--only web', 1), /worker is stopped: run "shoal start worker"/);
+  t.regex(await deploy('4', '--only web'), /succeeded/);
+  t.regex(await deploy('4', '-y'), /Stopped until "shoal start": daily_worker/);
 }

@@ -121,7 +121,7 @@ test('service: references to secrets and configs are checked and returned as giv
   t.deepEqual(Spec.TaskTemplate.ContainerSpec.Configs, given.TaskTemplate.ContainerSpec.Configs);
 });
 
-test('secret rotation: services get the new version under the same name, and can go back to the old one', async (t) => {
+test('secret rotation: services get the new version under the same name, and no rollback restores the old one', async (t) => {
   await using lab = await ApiLab.open();
   const old = await idOf(lab, 'secrets', { Name: 'db', Labels: { a: 'b' }, Data: base64('one') });
   await lab.create(using('Secret', old, 'db', 'password') as Parameters<typeof lab.create>[0]);
@@ -143,8 +143,8 @@ test('secret rotation: services get the new version under the same name, and can
   t.is(Buffer.from(lab.view.secrets.get(ID as SecretOrConfigId)?.spec.data ?? []).toString(), 'two');
 
   const back = `/services/web/update?version=${now.version}&rollback=previous`;
-  t.is((await lab.call('POST', back, web({}))).status, 200);
-  t.is((await used()).secret?.SecretID, old);
+  t.regex(JSON.stringify((await lab.call('POST', back, web({}))).body), /a value of db that was rotated/);
+  t.not((await used()).secret?.SecretID, old);
 });
 
 test('secret rotation: earlier versions without a user are removed; a secret that only looks like one is kept', async (t) => {

@@ -1,4 +1,6 @@
 import test from 'ava';
+import { revokedVersions } from '#manager/migrations/006-revoked-versions.ts';
+import { putSecretOrConfig, REVOKED, withoutLabel } from '#manager/orchestrator/secret-versions.ts';
 import type { DeploymentRequest } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
@@ -162,4 +164,35 @@ test('rotation: an outdated file is a danger, also after the rotated value was d
   await rotate(lab, 'fresh');
   await lab.deploy(stack('fresh', 2));
   t.regex(await dangers(lab, stack('leaked', 3)), /a value that "shoal secret rotate" has replaced/);
+});
+
+test('rotation: a migration revokes what release 0.6.0 has rotated away, but not what a file has replaced', async (t) => {
+  await using lab = await StackLab.open();
+  lab.store.write([{ kind: 'keepRevisions' }]);
+  await lab.deploy(stack('leaked'));
+  await rotate(lab, 'fresh');
+  await lab.deploy(stack('fresh', 2));
+  await lab.deploy(stack('next', 3));
+  for (const { id, spec } of lab.view.secrets.all())
+    lab.store.write([putSecretOrConfig('secret', id, withoutLabel(spec, REVOKED))]);
+  const converted = () =>
+    [...revokedVersions.rows(lab.view)].flatMap(
+      (row) => revokedVersions.convert(row, lab.view)?.changes ?? [],
+    );
+  t.is(converted().length, 1);
+  lab.store.write(converted());
+  t.deepEqual(converted(), []);
+  await lab.api.call('POST', '/shoal/stacks/shop/rollback?deployment=1');
+  await lab.settle();
+  t.is(used(lab), 'shop_key=fresh');
+});
+
+test("rotation: a service's own rollback keeps it, too", async (t) => {
+  await using lab = await StackLab.open();
+  lab.store.write([{ kind: 'keepRevisions' }]);
+  for (const release of [1, 2]) await lab.deploy(stack('leaked', release));
+  await rotate(lab, 'fresh');
+  t.is((await lab.api.call('POST', '/shoal/services/shop_web/rollback?revision=1')).status, 200);
+  t.deepEqual(lab.view.services.byName('shop_web')?.spec.task.container.env, ['RELEASE=1']);
+  t.is(used(lab), 'shop_key=fresh');
 });
