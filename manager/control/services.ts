@@ -38,6 +38,7 @@ import { checkImages } from './images/use.ts';
 import { findService } from './lookup.ts';
 import { checkedOneOff, type OneOffRequest } from './one-offs.ts';
 import { refuseOverwrittenChange } from './pending-deployments.ts';
+import { refuseLostWrites } from './preparation/container-data.ts';
 import { type PreparedService, prepareService, type Surveyor } from './preparation/service.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import { checkRoutes, routeProblems } from './routes/checks.ts';
@@ -169,6 +170,7 @@ export class Services {
     expectVersion(service, version);
     this.#check(named, service.id);
     refuseSecondWriter(service, named);
+    if (isScaledOnly(service.spec, named)) refuseLostWrites(store.view(), service, named);
     const { spec, warnings } = await this.#prepared(service.id, service, named, by);
     let ofWrite: Warnings = [];
     await this.#write(spec, service, async (expects) => {

@@ -3,10 +3,11 @@ import { writableFilesOf } from '#proto/types/file-origins.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Revision, Service, Task } from '#proto/types/objects.ts';
-import { followsCompose } from '#proto/types/settings/read.ts';
+import { followsCompose, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { compareAge, isActive, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { differenceOf } from './task-difference.ts';
@@ -132,7 +133,9 @@ function volumeKindAt(
   path: string,
 ): 'derived' | 'anonymous' | 'other' {
   const mount = task.container.mounts?.find(({ target }) => target.replace(/\/+$/, '') === path);
-  if (mount === undefined || (mount.type === 'volume' && !mount.source)) return 'anonymous';
+  if (mount === undefined) return 'anonymous';
+  const isScratch = !volumeSettingsOf(mount.volume).follows;
+  if (mount.type === 'volume' && !mount.source) return isScratch || mount.readOnly ? 'other' : 'anonymous';
   return isDerivedVolume(spec, mount) ? 'derived' : 'other';
 }
 
@@ -140,6 +143,21 @@ function volumeKindAt(
 export function isOlderVolume(view: StoreView, service: Service, name: string): boolean {
   const { createdAtMs = service.createdAtMs, data, copies = [] } = view.volumes.get(name) ?? {};
   return createdAtMs < service.createdAtMs && (data !== undefined || copies.length > 0);
+}
+
+/** Whether a new volume may get the data of an anonymous one, so that it does not begin empty. */
+export function mayAdoptData(view: StoreView, { id, users }: Volume): boolean {
+  return users.some(({ serviceId, slot = 1 }) => {
+    const [service, holder] = [view.services.get(serviceId), holderOf(view, { serviceId, slot })];
+    const [own, before] = [service, holder].map((each) => each && view.revision(serviceId, each.specVersion));
+    if (!service || !own || !before) return false;
+    return namedMountsOf(own, slot).some(
+      ({ source, target }) =>
+        source === id &&
+        volumeKindAt(service, own, target) === 'derived' &&
+        volumeKindAt(service, before, target) === 'anonymous',
+    );
+  });
 }
 
 /** Returns the node on which a replica has changed a bound file. */

@@ -1,3 +1,4 @@
+import type { NodeId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { avoidedConditions } from '#scheduler/conditions.ts';
@@ -15,7 +16,11 @@ import { differenceOf } from './task-difference.ts';
 const TO_PROJECT = 'copy the files into the project with "shoal cp", and deploy';
 
 /** Returns the pin of a task that has `other` for its volumes and bind mounts, or why it must wait. */
-export function withInheritedData(view: StoreView, task: Task, other: Pin | undefined): Pin | string | undefined {
+export function withInheritedData(
+  view: StoreView,
+  task: Task,
+  other: Pin | undefined,
+): Pin | string | undefined {
   const pin = inheritedDataPinOf(view, task);
   if (!other?.required) return pin ?? other;
   if (typeof pin !== 'object' || pin.nodeId === other.nodeId) return other;
@@ -35,7 +40,8 @@ function inheritedDataPinOf(view: StoreView, task: Task): Pin | string | undefin
   const node = from?.nodeId && view.nodes.get(from.nodeId);
   const service = view.services.get(task.serviceId);
   if (!node || service === undefined || (!hasFiles && volumePaths.length === 0)) return undefined;
-  if (!serviceCheckOf(view, service, view.revision(task.serviceId, task.specVersion)?.task)(node)) return undefined;
+  if (!serviceCheckOf(view, service, view.revision(task.serviceId, task.specVersion)?.task)(node))
+    return undefined;
   const name = nodeNameOf(view.nodes, node.id);
   const reason = hasFiles
     ? `the replica has changed bound files, which are on ${name}`
@@ -53,6 +59,18 @@ export function inheritedFilesPinOf(view: StoreView, task: Task, nowMs: number):
   if (from === undefined || !node || avoidedConditions(node).length > 0) return undefined;
   if (isMoving(view, from, task) || nodesTriedLast(view, task, nowMs).includes(node.id)) return undefined;
   return { nodeId: node.id, ignoresFailures: true };
+}
+
+/** Returns a line for each service that changed bound files keep on a node. */
+export function writtenFileWarnings(view: StoreView, nodeId: NodeId): string[] {
+  const lines = view.tasks
+    .byNode(nodeId)
+    .filter((task) => task.slot > 0 && isActive(task) && task.status.hasWrittenFiles)
+    .map(
+      ({ serviceId }) =>
+        `service ${view.services.get(serviceId)?.spec.name} cannot leave ${nodeNameOf(view.nodes, nodeId)}, because it has changed bound files there: ${TO_PROJECT}`,
+    );
+  return [...new Set(lines)];
 }
 
 /** Only a rebalancing or an unsuitable node replaces a running task by an identical one. */

@@ -106,6 +106,7 @@ function openWorker(report: TestAgent['session']['report']): Worker {
   const containers = {
     withLabel: () => created,
     create: async () => become({ Status: 'created' }),
+    markNotReplaced: () => undefined,
     setReach: async () => undefined,
     start: async () => become({ Status: 'running', Running: true, Pid: 1 }),
     summary: () => created[0],

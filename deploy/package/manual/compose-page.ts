@@ -44,7 +44,7 @@ that directory counts as relative, also as \`\${PWD}/data\`.
 | item of \`volumes\` | result |
 | --- | --- |
 | \`./data:/var/lib/mysql\`, a writable directory | a [volume](../concepts/volumes.md), filled from the directory. Services with the same path, or one in it, share the volume and its node |
-| \`./nginx.conf:/etc/nginx/nginx.conf\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config. Without \`:ro\`, each task gets [a writable copy](#single-files), and an empty file or a database gets a volume |
+| \`./nginx.conf:/etc/nginx/nginx.conf\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config. Without \`:ro\`, each replica gets [a writable copy](#single-files), and an empty file or a database gets a volume |
 | \`./conf.d:/etc/nginx/conf.d:ro\`, a directory of that size with up to ${CONFIG_ENTRIES_MAX} entries | a config for each file. \`/docker-entrypoint-initdb.d\` needs no \`:ro\` |
 | \`./site:/srv:ro\`, anything larger | an image, mounted read-only on any node |
 | \`data:/var/lib/mysql\` | a volume. All services and replicas that mount it [run on the volume's node](../concepts/volumes.md#shared-volumes) |
@@ -61,14 +61,30 @@ such as \`.DS_Store\`, \`._*\`, \`Thumbs.db\`, \`desktop.ini\` and \`.*.swp\`.
 
 Compose drops an unknown mode before Shoal reads the file, so \`./app:/app:rx\` is a writable mount, as in \`docker compose up\`.
 
-**Files outside volumes end with their task, also in a crash.** Compose restarts the same container, and keeps its files until it recreates it. Shoal
-starts a new container each time. To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
+### A container's own files
+
+A restart on the same node keeps the files that a container has written outside volumes: after a crash or a reboot, and after \`shoal stop\` or
+\`shoal restart\`. Shoal starts the new task on that node, unless the node is down, full or drained, or five tasks have just failed there.
+The files move to the new container. A restart with the order \`start-first\` copies them instead, without \`*.pid\` files. The old task is frozen
+during the copy, for up to 5 s, and what it writes afterwards is lost.
+
+**Files outside volumes end with their task** in an update, with \`docker service update --force\`, and when the replica moves.
+To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
+
 A tmpfs stays writable after a crash. In a container that Docker has restarted, it can be writable only for root.
 
 ### Single files
 
-A small file without \`:ro\` is a writable copy in each task. Its changes are not shared, and end with the task; the plan says so. To keep them, give
-the mount \`x-shoal-path: files\`. If the file belongs to someone other than the deploying user, the copy keeps that owner.
+A small file without \`:ro\` is a writable copy for each replica. Its changes outlive restarts and updates, but are not shared or backed up.
+For that, give the mount \`x-shoal-path: files\`, which puts the file in a volume.
+
+- Within 2 s of its first write, a replica is tied to its node. It stays in a drain, and waits if the node is down.
+  If it moves all the same, as with its volume, the new task gets the project's version.
+- If you change the file in the project, too, the task's version stays, with a warning.
+- A change that would discard the writes is a [danger](../concepts/dangers.md), such as adding \`:ro\` or removing the replica.
+- To free the replica, copy the file into the project with \`shoal cp\`, and deploy.
+
+If the file belongs to someone other than the deploying user, the copy keeps that owner.
 If that would stop the container's user from writing to the copy, the container's user becomes the owner.
 
 The \`file\` of a secret or config belongs to root and has mode 0444, unless the service sets \`uid\`, \`gid\` or \`mode\`, or the file is private. A private

@@ -1,8 +1,10 @@
+import { refused } from '#proto/base/errors.ts';
 import { writableFilesOf } from '#proto/types/file-origins.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
+import { withAllowedScale } from '../../orchestrator/autoscale/allowed-scale.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { holderOf, isOlderVolume } from '../../orchestrator/inheritance.ts';
 import { serviceCheckOf } from '../../orchestrator/placement.ts';
@@ -29,14 +31,20 @@ function holdersOf(view: StoreView, service: Service): Holder[] {
 }
 
 /** Returns why the data of a service's anonymous volume cannot pass to the volume that a spec has at its path. */
-export function whyNotAdopted(view: StoreView, service: Service, spec: ServiceSpec, path: string): string | undefined {
+export function whyNotAdopted(
+  view: StoreView,
+  service: Service,
+  spec: ServiceSpec,
+  path: string,
+): string | undefined {
   if (!derivedPathsOf(spec).includes(path)) return 'the new spec has another mount there, or none';
   const suits = serviceCheckOf(view, service, spec.task);
   const revision = { serviceId: service.id, serviceName: spec.name, task: spec.task };
   const reasonOf = ({ task, node }: Holder): string | undefined => {
     const name = nodeNameOf(view.nodes, node.id);
     const { source } = namedMountsOf(revision, task.slot).find(({ target }) => target === path) ?? {};
-    if (source && isOlderVolume(view, service, source)) return `volume ${source} of an earlier service takes its place`;
+    if (source && isOlderVolume(view, service, source))
+      return `volume ${source} of an earlier service takes its place`;
     if (!suits(node)) return `the new placement excludes ${name}`;
     return isOlderEngine(node.description?.engine.version ?? '', ADOPTING_RELEASE)
       ? `${name} does not run Shoal ${ADOPTING_RELEASE} yet`
@@ -58,10 +66,23 @@ export function lostWrites(view: StoreView, service: Service, spec?: ServiceSpec
   ];
 }
 
-function causeOfLoss(view: StoreView, service: Service, spec: ServiceSpec, writers: readonly Holder[]): string | undefined {
+/** Throws FAILED_PRECONDITION if a new number of replicas would discard changes to bound files. */
+export function refuseLostWrites(view: StoreView, service: Service, spec: ServiceSpec): void {
+  const [loss] = lostWrites(view, service, spec);
+  if (loss !== undefined)
+    throw refused(`service ${spec.name}: ${loss}, and deploy. "shoal stop ${spec.name}" keeps the file`);
+}
+
+function causeOfLoss(
+  view: StoreView,
+  service: Service,
+  spec: ServiceSpec,
+  writers: readonly Holder[],
+): string | undefined {
   const gone = writableFilesOf(service.spec).filter((path) => !writableFilesOf(spec).includes(path));
   if (gone.length > 0) return `${gone.join(', ')} is no longer a writable copy`;
-  if (spec.mode.kind === 'replicated' && spec.mode.replicas < writers.length) return 'its replica is removed';
+  const { mode } = withAllowedScale(spec, service.spec).spec;
+  if (mode.kind === 'replicated' && mode.replicas < writers.length) return 'its replica is removed';
   const suits = serviceCheckOf(view, service, spec.task);
   const left = writers.find(({ node }) => !suits(node));
   return left && `the new placement excludes ${nodeNameOf(view.nodes, left.node.id)}`;

@@ -6,7 +6,9 @@ import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
+import type { StoreView } from '../../store/view.ts';
 import { dangerAt } from '../acceptance.ts';
+import { lostWrites, whyNotAdopted } from './container-data.ts';
 import { postponedOriginNotes, withoutNewOrigins, withRunningOrigins } from './file-origins.ts';
 import { imageOf } from './image-volumes.ts';
 import {
@@ -53,7 +55,9 @@ export function prepareStarts(
     if (kept) tell('warning', 'volumes', notesOfKept(outcome));
     else for (const [level, messages] of notesOfChanged(outcome)) tell(level, 'volumes', messages);
     tell('note', 'volumes', postponedOriginNotes(requested, outcome.spec));
-    for (const loss of kept ? [] : losses(outcome))
+    for (const loss of service
+      ? [...(kept ? [] : lostVolumes(view, service, outcome)), ...lostWrites(view, service, outcome.spec)]
+      : [])
       dangers.push(dangerAt(stack, wanted, { kind: 'data-left', key: 'volumes' }, loss));
     return outcome.spec;
   };
@@ -94,7 +98,7 @@ function notesOfKept({ spec, paths }: Outcome): string[] {
   const unnamed = paths.filter((path) => !derived.includes(path));
   if (unnamed.length === 0 || isJob(spec.mode)) return [];
   return [
-    `the data at ${unnamed.join(', ')} ends with the running task, which has no named volume there. From the service's next change on, new data is kept`,
+    `the data at ${unnamed.join(', ')} ends with the running task, which has no named volume there. The service's next change gives that volume a name, and keeps its data`,
   ];
 }
 
@@ -158,18 +162,19 @@ function unknownImageNotes({ request, spec }: Outcome): string[] {
   ];
 }
 
-/** A volume without a name is not known to the managers, so they cannot hand its data over. */
-function losses({ request, spec, running, paths }: Outcome): string[] {
-  if (running === undefined || isJob(spec.mode)) return [];
+/** Describes the anonymous volumes whose data the new tasks cannot adopt. */
+function lostVolumes(view: StoreView, service: Service, { request, spec }: Outcome): string[] {
+  if (isJob(spec.mode)) return [];
+  const running = service.spec;
   const declared =
     request.imageVolumes?.get(imageOf(running))?.paths ?? request.imageVolumes?.get(imageOf(spec))?.paths;
   const scratch = spec.task.container.mounts
     ?.filter(({ source, volume }) => !source && !volumeSettingsOf(volume).follows)
     .map(pathOf);
-  const lost = unnamedPathsOf(running, declared ?? []).filter((path) => !scratch?.includes(path));
-  if (lost.length === 0) return [];
-  const later = lost.every((path) => paths.includes(path)) ? '; later changes keep the data' : '';
-  return [
-    `the data at ${lost.join(', ')} is lost, because the running task has it in an anonymous volume${later}. To keep it, first copy it out with "docker cp" on the task's node`,
-  ];
+  return unnamedPathsOf(running, declared ?? []).flatMap((path) => {
+    const reason = scratch?.includes(path) ? undefined : whyNotAdopted(view, service, spec, path);
+    return reason === undefined
+      ? []
+      : `the data at ${path} is lost, because the running task has it in an anonymous volume, and ${reason}. To keep it, first copy it out with "shoal cp"`;
+  });
 }

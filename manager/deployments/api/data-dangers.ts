@@ -1,5 +1,6 @@
 import { dataMountsOf } from '#proto/types/dangers.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { lostWrites } from '../../control/preparation/container-data.ts';
 import { mountName, newDataOf } from '../../control/preparation/mounts.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -23,6 +24,8 @@ function specsAfter(view: StoreView, { deployment: { stack, spec }, removed }: O
 /** Whether a service has data to which no service of the stack writes after the deployment. */
 export function abandonsData(view: StoreView, outline: Outline, spec: ServiceSpec): boolean {
   const written = new Set(specsAfter(view, outline).flatMap(sourcesOf));
+  const service = view.services.byName(spec.name);
+  if (service !== undefined && lostWrites(view, service).length > 0) return true;
   return sourcesOf(spec).some((source) => !written.has(source));
 }
 

@@ -7,6 +7,7 @@ import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Controller, Scope } from '../controller.ts';
 import { servicesInScope } from '../in-scope.ts';
+import { mayAdoptData } from '../inheritance.ts';
 import { isFirstAt, keepsData } from '../lifecycle.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
 import { servicesOfStack, stackOf } from '../stacks.ts';
@@ -148,10 +149,11 @@ function newStartOf(view: StoreView, place: Place, tasks: readonly Task[]): Firs
   const begins = (task: Task): boolean =>
     task.status.state < TaskState.Running && isFirstAt(view, task, place);
   if (place.nodeId !== undefined) return tasks.some(begins) ? { state: 'begun', taskIds: [] } : undefined;
+  const volume = view.volumes.get(place.name);
   return {
     state: 'begun',
     taskIds: [],
-    ...(view.volumes.get(place.name)?.data?.isUnused && { wasEmpty: true }),
+    ...(volume?.data?.isUnused && !mayAdoptData(view, volume) && { wasEmpty: true }),
   };
 }
 

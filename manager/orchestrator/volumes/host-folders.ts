@@ -4,6 +4,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { cannotLeaveText, hostFoldersText, tiedNodeOf, wayOffOf } from '#proto/types/volumes/host-folders.ts';
 import type { Pin } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
+import { writtenFileWarnings } from '../inherited-pins.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
 
 /* Shoal cannot move a folder of the host, so its tasks stay on a drained node, and wait for one that is down. */
@@ -34,12 +35,15 @@ export function hostFolderPinOf(
   };
 }
 
-/** Returns a line for each service that host folders keep on a node which a change drains. */
+/** Returns a line for each service that host folders or changed bound files keep on a node which a change drains. */
 export function drainWarnings(before: StoreView, after: StoreView): string[] {
-  return [...after.services.all()].flatMap(({ spec, pendingDelete }) => {
-    const nodeId = pendingDelete ? undefined : tiedNodeOf(spec);
-    const [was, is] = [before, after].map(({ nodes }) => nodeId && nodes.get(nodeId)?.spec.availability);
-    if (nodeId === undefined || is !== 'drain' || was === 'drain') return [];
-    return cannotLeaveText(spec, nodeNameOf(after.nodes, nodeId));
-  });
+  const drained = [...after.nodes.all()].filter(
+    ({ id, spec }) => spec.availability === 'drain' && before.nodes.get(id)?.spec.availability !== 'drain',
+  );
+  return drained.flatMap(({ id }) => [
+    ...[...after.services.all()]
+      .filter(({ spec, pendingDelete }) => !pendingDelete && tiedNodeOf(spec) === id)
+      .map(({ spec }) => cannotLeaveText(spec, nodeNameOf(after.nodes, id))),
+    ...writtenFileWarnings(after, id),
+  ]);
 }

@@ -36,7 +36,7 @@ const MANIFEST = {
   platform: HOST_PLATFORM,
 } as const;
 
-type LabOpts = Pick<EngineOpts, 'fileSilenceMsMax' | 'defaults'>;
+type LabOpts = Pick<EngineOpts, 'fileSilenceMsMax' | 'defaults' | 'idMaps'>;
 
 /** One engine with its own folders, a busybox image, and a data plane without network devices. */
 export class EngineLab implements AsyncDisposable {

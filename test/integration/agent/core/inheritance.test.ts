@@ -1,3 +1,6 @@
+import { chmodSync, mkdtempSync, renameSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import test from 'ava';
 import type { HostConfig } from '#agent/core/containers/container-types.ts';
 import { type Heritage, Inheritance } from '#agent/core/containers/inheritance.ts';
@@ -101,4 +104,20 @@ test.serial('a named volume adopts the data of an anonymous one, and gives it ba
   await lab.engine.containers.remove(first.id, { volumes: true });
   t.is((await run('cat /data/rows', named)).out, 'a\nb\n');
   t.is((await run('cat /data/rows', { ...anonymous, after: second.id })).out, 'a\nb\n');
+});
+
+test.serial('a bound file keeps its writes and its owner in a user namespace', async (t) => {
+  const range = [{ inside: 0, outside: 500_000, length: 65_536 }];
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-test-remapped-'));
+  chmodSync(folder, 0o711);
+  await lab[Symbol.asyncDispose]();
+  lab = await EngineLab.at(folder, { idMaps: { users: range, groups: range } });
+  // Only the data root is id-mapped.
+  const layer = join(folder, 'data/busybox');
+  renameSync(join(folder, 'busybox'), layer);
+  lab.images.layers = () => [layer];
+  inheritance = new Inheritance(lab.engine.modules);
+  const files = bound('admin\n');
+  const first = await run('echo alice >>/users', { files });
+  t.is((await run('cat /users; stat -c %u /users', { after: first.id, files })).out, 'admin\nalice\n0\n');
 });

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { lostWrites, whyNotAdopted } from '#manager/control/preparation/container-data.ts';
 import { inheritedFilesOf } from '#manager/dispatcher/plan/predecessor.ts';
+import { writtenFileWarnings } from '#manager/orchestrator/inherited-pins.ts';
 import { derivedVolumeName } from '#manager/orchestrator/volumes/derived.ts';
 import type { Predecessor } from '#proto/types/assignments.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
@@ -72,10 +73,19 @@ const KEPT = { node: 'b', isRestart: true };
 test('a crash and a restart keep the node and the layer; --force and an update do not', (t) => {
   const app = new Replica('compose');
   t.deepEqual(app.after(app.crash), KEPT);
-  t.deepEqual(app.after(() => app.force(true)), KEPT);
+  t.deepEqual(
+    app.after(() => app.force(true)),
+    KEPT,
+  );
   t.deepEqual(app.after(app.crash), KEPT);
-  t.deepEqual(app.after(() => app.force(false)), { node: 'a' });
-  t.deepEqual(app.after(() => app.sim.image(app.id, 'app:2')), { node: 'a' });
+  t.deepEqual(
+    app.after(() => app.force(false)),
+    { node: 'a' },
+  );
+  t.deepEqual(
+    app.after(() => app.sim.image(app.id, 'app:2')),
+    { node: 'a' },
+  );
 });
 
 test("a service of Docker's own commands gets a fresh container on the best node", (t) => {
@@ -87,7 +97,10 @@ test('the task with the files outlives a stop and a history of 0, until its succ
   const app = new Replica('compose');
   const { sim, id: serviceId } = app;
   const { cluster } = sim.view;
-  if (cluster) sim.commit([{ kind: 'putCluster', cluster: { ...cluster, spec: { ...cluster.spec, taskHistoryPerSlot: 0 } } }]);
+  if (cluster)
+    sim.commit([
+      { kind: 'putCluster', cluster: { ...cluster, spec: { ...cluster.spec, taskHistoryPerSlot: 0 } } },
+    ]);
   t.deepEqual(app.after(app.crash), KEPT);
   const stopAndStart = (): void => {
     sim.commit([{ kind: 'setStopped', serviceId, on: true }]);
@@ -111,7 +124,10 @@ test('a task that has outlived a failed update passes its layer on', (t) => {
 
 test('a replica with an unchanged bound file leaves a drained node', (t) => {
   const app = new Replica('compose', { configs: [FILE] });
-  t.like(app.after(() => app.sim.node('b', { availability: 'drain' })), { node: 'a' });
+  t.like(
+    app.after(() => app.sim.node('b', { availability: 'drain' })),
+    { node: 'a' },
+  );
   t.deepEqual(lostWrites(app.sim.view, app.sim.get(app.id)), []);
 });
 
@@ -120,23 +136,31 @@ test('a replica that has changed a bound file stays on its node, and waits for i
   const { sim, id, task } = app;
   app.write();
   sim.node('b', { availability: 'drain' });
+  t.regex(writtenFileWarnings(sim.view, sim.node('b')).join(), /service app cannot leave b/);
   sim.advance(60_000);
   t.is(app.task.id, task.id);
   sim.nodeState('b', 'down');
   sim.advance(25 * 3_600_000);
-  t.regex(sim.tasks(id).find(({ nodeId }) => !nodeId)?.status.error ?? '', /bound files, which are on b, which is down/);
+  t.regex(
+    sim.tasks(id).find(({ nodeId }) => !nodeId)?.status.error ?? '',
+    /bound files, which are on b, which is down/,
+  );
   sim.nodeState('b', 'ready');
   sim.node('b', { availability: 'active' });
   sim.advance(60_000);
   app.write();
-  t.deepEqual(app.after(() => sim.image(id, 'app:2')), { node: 'b', writtenFilesOn: 'b' });
+  t.deepEqual(
+    app.after(() => sim.image(id, 'app:2')),
+    { node: 'b', writtenFilesOn: 'b' },
+  );
 });
 
 test('a change that would discard a written file is found', (t) => {
   const app = new Replica('compose', { configs: [FILE] });
   app.write();
   const { sim, spec } = app;
-  const lost = (change: Partial<ServiceSpec>): string => lostWrites(sim.view, sim.get(app.id), { ...spec, ...change }).join();
+  const lost = (change: Partial<ServiceSpec>): string =>
+    lostWrites(sim.view, sim.get(app.id), { ...spec, ...change }).join();
   t.is(lost({ task: { container: { ...spec.task.container, image: 'app:2' } } }), '');
   t.regex(lost({ task: { container: { image: 'app:1' } } }), /no longer a writable copy/);
   t.regex(lost({ mode: { kind: 'replicated', replicas: 0 } }), /replica is removed/);
@@ -155,8 +179,15 @@ test('the name of an anonymous volume keeps the replica with its data, also in a
   const elsewhere = { ...named, task: { ...named.task, placement: { constraints: ['node.hostname==a'] } } };
   t.is(whyNotAdopted(sim.view, sim.get(app.id), named, '/data'), undefined);
   t.is(whyNotAdopted(sim.view, sim.get(app.id), elsewhere, '/data'), 'the new placement excludes b');
-  t.deepEqual(app.after(() => sim.service('app', named)), { node: 'b', volumePaths: ['/data'] });
-  t.deepEqual(app.after(() => sim.service('app', spec)), { node: 'b', volumePaths: ['/data'] });
+  sim.invariant = (view) => t.falsy([...view.volumes.all()][0]?.firstStart?.wasEmpty);
+  t.deepEqual(
+    app.after(() => sim.service('app', named)),
+    { node: 'b', volumePaths: ['/data'] },
+  );
+  t.deepEqual(
+    app.after(() => sim.service('app', spec)),
+    { node: 'b', volumePaths: ['/data'] },
+  );
 });
 
 test('a rollback keeps an anonymous volume whose task was stopped for a successor that never started', (t) => {

@@ -136,7 +136,7 @@ test('an image without its former volume is a danger, and one inside a mount is 
   t.regex(Warnings.join(), /\/app\/node_modules keeps its files, which hide those of the new image/);
 });
 
-test('a task of 0.4.0 with a volume without a name stays until a real change, which is a danger', async (t) => {
+test('a task of 0.4.0 with a volume without a name stays until a real change, which adopts its data', async (t) => {
   await using lab = await openLab([]);
   await lab.deploy(db(1));
   const before = taskIds(lab);
@@ -144,7 +144,9 @@ test('a task of 0.4.0 with a volume without a name stays until a real change, wh
   t.is(await lab.deploy(db(1)), undefined);
   await lab.deploy(db(1, {}, { Labels: { team: 'a' } }));
   t.deepEqual(taskIds(lab), before);
-  t.regex((await lab.plan(db(2))).Dangers.map(formatProblem).join(), /the data at \/data is lost/);
+  t.deepEqual((await lab.plan(db(2))).Dangers, []);
+  const named = db(2, { Mounts: [{ Type: 'volume', Source: 'shop_data', Target: '/data' }] });
+  t.regex((await lab.plan(named)).Dangers.map(formatProblem).join(), /the data at \/data is lost/);
   await lab.deploy(db(2));
   t.deepEqual((await lab.plan(db(3))).Dangers, []);
 });
