@@ -112,6 +112,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   hostname: optional(text),
   qosClass: optional(word<QosClass>('class of a task', { stateless: true, expiring: true })),
   newerFiles: optional(textMap),
+  restoredFiles: optional(optionalTextList),
   reach: optional(
     messageConverter<Reach, wire.Reach>('reach of a task', {
       zone: optional(text),

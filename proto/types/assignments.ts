@@ -64,8 +64,10 @@ export interface AssignedTask {
   readonly hostname?: string;
   /** Absent for Docker's priority. Counts only when the task's container is created. */
   readonly qosClass?: QosClass;
-  /** By a mount's target: the image of a project's files that replaces the revision's. Counts only when the task's container is created. */
+  /** By a mount's target: the version on its volume, if that is not the revision's. Counts only when the task's container is created. */
   readonly newerFiles?: Readonly<Record<string, string>>;
+  /** The targets of the mounts whose version a rollback has set (`VolumeFiles.isRestored`). Counts only then, too. */
+  readonly restoredFiles?: readonly string[];
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
   /** Absent for Swarm's rules. */

@@ -301,6 +301,18 @@ test.serial('folders: a rollback takes the files of a new service away with it',
   }),
 );
 
+test.serial('folders: a failed deployment takes away the file that it has added, also without Git', (t) =>
+  withProject(t, 'added', async (project) => {
+    const command = ['sh', '-c', 'test ! -e /app/bad && exec sleep 3600'];
+    const web = { ...IDLE, command, deploy: QUICK, restart: 'always', volumes: ['./app:/app'] };
+    project.write({ 'app/code': '1', 'compose.yaml': JSON.stringify({ services: { web } }) });
+    await project.deploy();
+    project.write({ 'app/bad': '' });
+    t.regex((await project.tryDeploy()).err, /The services of added are as they were before/);
+    t.is(await project.run('web', 'ls /app'), 'code');
+  }),
+);
+
 test.serial(
   'folders: the rollback of one service restores its files, and a checkout without them keeps those',
   (t) =>
@@ -394,7 +406,7 @@ test.serial(
       project.write({ conf: 'a', key: 'k', 'compose.yaml': JSON.stringify(model) });
       chownSync(join(project.folder, 'key'), 999, 999);
       chmodSync(join(project.folder, 'key'), 0o400);
-      t.regex(await project.deploy(), /is a copy in each task/);
+      t.regex(await project.deploy(), /is a copy for each replica/);
       const script =
         'printf b >>/conf; touch /fixed; cat /conf /run/secrets/key; stat -c " %u %a" /run/secrets/key';
       const refusal = 'touch: /fixed: Read-only file system';

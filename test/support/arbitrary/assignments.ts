@@ -72,6 +72,7 @@ const assignedTask = object<AssignedTask>(
       { taskId: anyId<'task'>() },
       { isRestart: flag, volumePaths: fc.constant(['/data']), writtenFilesOn: text },
     ),
+    restoredFiles: fc.constant(['/app']),
     newerFiles: fc.constant({ '/app': 'files:2' }),
     drainMs: uint32,
     reach: fc.constantFrom(

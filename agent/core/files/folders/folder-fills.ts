@@ -34,7 +34,7 @@ export class FolderFills {
   async fill(
     container: ContainerSpec,
     ensure: Ensure,
-    { newerFiles = {} }: Pick<AssignedTask, 'newerFiles'> = {},
+    { newerFiles = {}, restoredFiles = [] }: Pick<AssignedTask, 'newerFiles' | 'restoredFiles'> = {},
   ): Promise<string[]> {
     const warnings: string[] = [];
     let user: Promise<OciUser | undefined> | undefined;
@@ -44,8 +44,8 @@ export class FolderFills {
       if (!mount.readOnly) user ??= this.#userOf(container);
       const writer = mount.readOnly ? undefined : await user;
       const isNew = !this.#isFilled(mount);
-      const newerImage = newerFiles[mount.target];
-      const fill = (): Promise<SyncResult> => this.#fill(mount, ensure, { writer, newerImage });
+      const [newerImage, isRestored] = [newerFiles[mount.target], restoredFiles.includes(mount.target)];
+      const fill = (): Promise<SyncResult> => this.#fill(mount, ensure, { writer, newerImage, isRestored });
       const { conflicts, left, closedBy } = await this.#inUse(mount, fill);
       if (isNew && writer && closedBy !== undefined) warnings.push(closedText(folder, closedBy, writer));
       if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts, this.#remedyFor(mount)));

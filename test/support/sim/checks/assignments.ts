@@ -29,7 +29,10 @@ export function assignmentsDifference(view: StoreView, nodes: readonly SimNode[]
 /** Leaves out the states of tasks, which are not sent back to the agent that reports them, and what counts only at a start. Revisions never change. */
 function rowsOf({ version, self, tasks, revisions, ...tables }: NodeAssignments): Map<string, unknown> {
   const rows = new Map<string, unknown>([['self', self]]);
-  for (const [id, { state, replacesHealthy, hostname, qosClass, newerFiles, ...task }] of tasks)
+  for (const [
+    id,
+    { state, replacesHealthy, hostname, qosClass, newerFiles, restoredFiles, ...task },
+  ] of tasks)
     rows.set(`tasks/${id}`, task);
   for (const key of revisions.keys()) rows.set(`revisions/${key}`, true);
   for (const [name, table] of Object.entries(tables))
