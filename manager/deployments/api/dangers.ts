@@ -5,7 +5,6 @@ import { dataMountsOf, secondWriterText } from '#proto/types/dangers.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
-import { isJob } from '#proto/types/specs.ts';
 import { dangerAt } from '../../control/acceptance.ts';
 import { pendingSpecsOf } from '../../control/pending-deployments.ts';
 import { foreignWriters, lostMounts } from '../../control/preparation/data-dangers.ts';
@@ -16,14 +15,13 @@ import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { mayBeCutShort } from '../../orchestrator/first-starts/judge.ts';
 import { cutAdviceOf, cutStartsOf, keepingOf, keyOf } from '../../orchestrator/first-starts/records.ts';
 import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
-import { isServer, mayEnd } from '../../orchestrator/roles.ts';
 import { changesTasks, isUnchangedButScaled } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { imageBeforeMove } from '../control/images.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { isPublishedBy } from '../plan/conflicts.ts';
 import { abandonsData, revivedData } from './data-dangers.ts';
-import { createdServicesOf, type Outline, type ServiceWrite } from './outline.ts';
+import type { Outline, ServiceWrite } from './outline.ts';
 
 /** A range of ports can have thousands. */
 const PORTS_NAMED_MAX = 5;
@@ -95,19 +93,6 @@ function openedDatabasePorts(before: ServiceSpec | undefined, after: ServiceSpec
       ({ publishedPort, targetPort }) =>
         `the database port ${targetPort} is published on every address, and the node's firewall does not stop it. Other services need no published port. For your own tools, write "127.0.0.1:${publishedPort || targetPort}:${targetPort}"`,
     );
-}
-
-/** The tasks of a removed service are gone, so a rollback cannot tell a finished script from a worker, and starts it. */
-export function repeatedScripts(after: StoreView, outline: Outline): StackProblem[] {
-  const { stack, spec } = outline.deployment;
-  const message =
-    'the removed service is created again, and starts. If it is a migration or seed script, it runs again on the present data: check first that it is safe to repeat';
-  return createdServicesOf(after, outline)
-    .filter(
-      (service) =>
-        spec.restores !== undefined && !isJob(service.spec.mode) && mayEnd(service) && !isServer(service),
-    )
-    .map((service) => problemAt(stack, { service: service.spec.name }, message));
 }
 
 /** The rest of the plan compares with the present state, so it cannot show what is undone of the deployments ahead. */

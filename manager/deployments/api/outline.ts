@@ -90,11 +90,3 @@ function isVersion(view: StoreView, { Kind, Name }: ObjectPlan): boolean {
   const object = Kind === 'network' ? undefined : view[`${Kind}s`].byName(Name);
   return object !== undefined && versionOf(object.spec) !== undefined;
 }
-
-/** Returns the services that a forecast has created, with their wanted specs: those of the forecast lack the dependencies. */
-export function createdServicesOf(after: StoreView, { writes }: Outline): Service[] {
-  return writes.flatMap(({ id, before, spec }) => {
-    const service = before ? undefined : after.services.get(id);
-    return service ? { ...service, spec } : [];
-  });
-}

@@ -35,7 +35,7 @@ import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
 import { stepsLeftRunning } from '../plan/running-steps.ts';
 import { awaitedSteps } from '../plan/spared.ts';
-import { dangersOf, repeatedScripts } from './dangers.ts';
+import { dangersOf } from './dangers.ts';
 import { backupsOf, dataNotices, fileWriteNotes } from './data-plan.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
@@ -93,7 +93,7 @@ export async function planStack(
     ...backupsOf(before, outline, isIdle),
     ...(Routes.length > 0 && { Routes }),
     ...(Places.length > 0 && { Places }),
-    Dangers: [...allDangersOf(before, prepared, outline), ...repeatedScripts(copy.view(), outline)],
+    Dangers: allDangersOf(before, prepared, outline),
     ...noticeFields([
       ...warnings,
       ...dataNotices(before, outline, isIdle),

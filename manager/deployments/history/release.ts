@@ -30,13 +30,22 @@ export function releaseSpecsOf(
       (stored && fileLabelsOf(stored, spec.name)) ?? declaredLabelsOf(view, stack, spec.name, number)[0];
     const ofFiles = declared ? withLabelsFrom(spec, declared, isLasting) : spec;
     const rotated = withReferences(ofFiles, ({ id }) => rotatedVersionOf(view, id));
-    if (present === undefined) return rotated;
+    if (present === undefined) return withoutRepeat(view, stack, rotated);
     const isScaled = present.mode.kind === 'replicated' && spec.mode.kind === 'replicated';
     return {
       ...withLabelsFrom(rotated, present.labels, isOfToday),
       ...(isScaled && { mode: present.mode }),
     };
   });
+}
+
+/** A step that was removed comes back without replicas, because its tasks would run again. A job is created without a run. */
+function withoutRepeat(view: StoreView, stack: string, spec: ServiceSpec): ServiceSpec {
+  const entries = view.deployments.byStack(stack).flatMap(({ status }) => status.changed);
+  const removal = entries.findLast(({ name, action }) => name === spec.name && action === 'remove');
+  return spec.mode.kind === 'replicated' && removal?.wasStep
+    ? { ...spec, mode: { ...spec.mode, replicas: 0 } }
+    : spec;
 }
 
 /** Scaling may have needed an acceptance. */

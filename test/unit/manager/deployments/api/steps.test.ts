@@ -1,28 +1,33 @@
 import test from 'ava';
 import { forecast } from '#manager/deployments/forecast/forecast.ts';
-import type { StackPlanView, StackRemovalView } from '#proto/api/stacks.ts';
+import type { StackRemovalView } from '#proto/api/stacks.ts';
 import { changeLines, removalLines } from '#proto/text/plans/stack-plan-lines.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { publishing, StackLab, service, volume } from './stack-lab.ts';
 
-test('the plan of a rollback names the removed script that it would run again, but no job or server', async (t) => {
+test('a rollback creates removed services again, and runs no step', async (t) => {
   await using lab = await StackLab.open();
   const Labels = { 'shoal.names': 'compose' };
-  const container = { Mounts: [volume('shop_data', 'shop')], Healthcheck: { Test: ['CMD', 'true'] } };
-  const dependent = { Labels: { ...Labels, 'shoal.depends-on': 'db' } };
-  const db = service('db', { Labels, container });
-  const others = [service('seed', dependent), service('worker', dependent), service('cache', { Labels })];
-  const job = service('migrate', { ...dependent, Mode: { ReplicatedJob: {} } });
-  const request = { Services: [db, job, ...others], MayEnd: ['shop_seed', 'shop_cache'] };
-  t.deepEqual((await lab.plan(request)).Dangers, []);
-  await lab.deploy(request);
-  await lab.deploy({ Services: [db] });
-  const { body } = await lab.api.call('POST', '/shoal/stacks/shop/rollback?dry-run=1');
-  const { Dangers } = body as StackPlanView;
-  t.deepEqual(
-    Dangers.map(({ Service }) => Service),
-    ['seed', 'cache'],
+  const seed = service('seed', { Labels, task: { RestartPolicy: { Condition: 'none' } } });
+  const others = [
+    service('worker', { Labels: { ...Labels, 'shoal.depends-on': 'seed' } }),
+    service('migrate', { Mode: { ReplicatedJob: {} } }),
+  ];
+  await lab.deploy({ Services: [service('web'), seed, ...others], MayEnd: ['shop_worker'] });
+  const { id } = lab.view.services.byName('shop_seed') as Service;
+  const status = { state: TaskState.Complete, atMs: lab.store.nowMs, message: 'finished' };
+  lab.store.write(
+    lab.view.tasks.byService(id).map((task) => ({ kind: 'setTaskStatus', taskId: task.id, status })),
   );
-  t.regex(Dangers[0]?.Message ?? '', /runs again on the present data/);
+  await lab.deploy({ Services: [service('web')] });
+  await lab.api.call('POST', '/shoal/stacks/shop/rollback');
+  await lab.settle();
+  const counts = [...lab.view.services.all()].map(
+    ({ id, spec }) => `${spec.name} ${lab.view.tasks.byService(id).length}`,
+  );
+  t.deepEqual(counts.sort(), ['shop_migrate 0', 'shop_seed 0', 'shop_web 1', 'shop_worker 1']);
+  t.is(lab.view.deployments.byStack('shop').at(-1)?.status.result, 'succeeded');
 });
 
 test('the plan of a removal names the migration that it would stop', async (t) => {
