@@ -71,13 +71,14 @@ export class StepRun implements AsyncDisposable {
     const { log, onEnd } = this.#modules;
     const { kind, step } = this.#operation;
     try {
-      const { backup, pauseMs, asOfMs, isInterrupted } = await this.#perform(this.#aborting.signal);
+      const { backup, pauseMs, asOfMs, hostname, isInterrupted } = await this.#perform(this.#aborting.signal);
       this.#status = {
         ...this.#status,
         isDone: true,
         ...(backup && { backup }),
         ...(pauseMs !== undefined && { pauseMs }),
         ...(asOfMs !== undefined && { asOfMs }),
+        ...(hostname && { hostname }),
         ...(isInterrupted && { isInterrupted }),
       };
     } catch (err) {

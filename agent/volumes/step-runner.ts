@@ -31,5 +31,8 @@ export type StepRunner = (job: StepJob) => Promise<StepResult>;
 /** A pause has run into its limit. The leader then delays the next one. */
 export class PauseOverrunError extends ShoalError {}
 
-export type StepResult = Pick<OperationStatus, 'backup' | 'pauseMs' | 'asOfMs' | 'isInterrupted'> &
+export type StepResult = Pick<
+  OperationStatus,
+  'backup' | 'pauseMs' | 'asOfMs' | 'hostname' | 'isInterrupted'
+> &
   Pick<Staging, 'takesAside'>;

@@ -14,6 +14,7 @@ import { freshView, type Handlers, handlersOf } from '../api/handlers.ts';
 import { changeOnLeader } from '../api/leader-change.ts';
 import { type ClusterApiModules, requireManager } from '../api/manager.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
+import { writerHostnameOf } from '../orchestrator/hostnames/slots.ts';
 import { mayDepart } from '../orchestrator/volumes/operations/departure.ts';
 import type { StoreView } from '../store/view.ts';
 import type { NodeRuns } from './backups/connections.ts';
@@ -99,7 +100,9 @@ function memberOf({ nodes }: StoreView, { peer }: CallInfo): NodeId {
 
 function repositoryFor(view: StoreView, nodeId: NodeId, name: string): RepositoryAccess {
   const operation = view.volumes.get(name)?.operation;
-  if (operation?.nodeId === nodeId && (operation.kind === 'backup' || operation.kind === 'restore'))
-    return repositoryOfVolume(view, name);
+  if (operation?.nodeId === nodeId && (operation.kind === 'backup' || operation.kind === 'restore')) {
+    const hostname = writerHostnameOf(view, name);
+    return { ...repositoryOfVolume(view, name), ...(hostname && { hostname }) };
+  }
   throw new ShoalError('FORBIDDEN', `node ${nodeId} runs no backup or restore of volume ${name}`);
 }

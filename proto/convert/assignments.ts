@@ -101,6 +101,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   joinedTaskId: optional(id<TaskId>()),
   preStop: optional(text),
   replacesHealthy: optional(flag),
+  nodeHostname: optional(text),
   predecessor: optional(
     messageConverter<Predecessor, wire.AssignedTaskPredecessor>('predecessor of a task', {
       taskId: id<TaskId>(),

@@ -102,6 +102,7 @@ const replacement = messageConverter<types.Replacement, wire.Replacement>('repla
     optionalList(messageConverter<types.Rewind, wire.Rewind>('earlier replacement', rewindFields)),
   ),
   former: optional(former),
+  hostname: optional(text),
 });
 
 const loss = messageConverter<types.WriteLoss, wire.WriteLoss>('loss of writes', {
@@ -169,6 +170,7 @@ const status = messageConverter<types.OperationStatus, wire.OperationStatus>('st
   pauseMs: optional(uint64),
   asOfMs: optional(uint64),
   isInterrupted: optional(flag),
+  hostname: optional(text),
 });
 
 const outcome = messageConverter<types.VolumeOutcome, wire.VolumeOutcome>('outcome of an operation', {
@@ -335,6 +337,7 @@ export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire
     hasBackups: flag,
     mayCreate: flag,
     volumesElsewhere: optional(optionalList(text)),
+    hostname: optional(text),
     rottenPacks: list(text),
   },
 );

@@ -62,6 +62,8 @@ export interface AssignedTask {
   readonly predecessor?: Predecessor;
   /** The host name of the task's slot. Counts only when its container is created. */
   readonly hostname?: string;
+  /** The value of `.Node.Hostname` in the task's templates; absent for the node's present name. */
+  readonly nodeHostname?: string;
   /** Absent for Docker's priority. Counts only when the task's container is created. */
   readonly qosClass?: QosClass;
   /** By a mount's target: the version on its volume, if that is not the revision's. Counts only when the task's container is created. */

@@ -71,7 +71,7 @@ export function templateFactsOf({ task, revision, node }: TaskContext): Template
   const { serviceName: name, serviceLabels: labels } = revision;
   return {
     service: { id: task.serviceId, name, ...(labels === undefined ? {} : { labels }) },
-    node: { id: node.nodeId, hostname: node.hostname, ...NODE_PLATFORM },
+    node: { id: node.nodeId, hostname: task.nodeHostname ?? node.hostname, ...NODE_PLATFORM },
     task: { id: task.id, slot: task.slot },
   };
 }

@@ -45,7 +45,7 @@ export function backupRunners(modules: BackupModules): Record<'prepare' | 'uploa
 
 function subjectOfJob(
   { volume, operation }: StepJob,
-  { volumesElsewhere }: RepositoryAccess,
+  { volumesElsewhere, hostname }: RepositoryAccess,
 ): SaveRequest['of'] {
   const { stamp, startedAtMs, group = operation.pausesWith?.toSorted() } = operation;
   const contents = contentsOf(volume.settings);
@@ -57,6 +57,7 @@ function subjectOfJob(
     ...(contents && { contents }),
     ...(group && { moment: { beganAtMs: Math.floor(startedAtMs), volumes: group } }),
     ...(volumesElsewhere && { volumesElsewhere }),
+    ...(hostname && { hostname }),
     // A comma would begin another tag.
     ...(stack && /^[\w.-]+$/.test(stack) && { stack }),
   };

@@ -29,11 +29,14 @@ export function restoreRunner({ repositories, accessOf, hostname, clock }: Resto
   return async (job) => {
     const { volume, operation, stagingPath: folder, onProgress, signal } = job;
     const access = await accessOf(volume.id, signal);
-    const { id, atMs, sizeBytes, moment, contents } = backupFor(
-      job,
-      await repositories.list(access, signal),
-      access,
-    );
+    const {
+      id,
+      atMs,
+      sizeBytes,
+      moment,
+      contents,
+      hostname: writer,
+    } = backupFor(job, await repositories.list(access, signal), access);
     if (volume.users.length > 0) requireLoadable(volume.id, contents, volume.settings);
     const totalBytes = sizeBytes ?? (await repositories.sizeOf(access, id, signal));
     const hasHoles = await repositories.restoresHoles(signal);
@@ -61,7 +64,11 @@ export function restoreRunner({ repositories, accessOf, hostname, clock }: Resto
       await writeFile(oldMarkBeside(folder), '');
     await syncFileSystem(folder);
     const backup = { id, atMs, sizeBytes: totalBytes, repository: access.repository };
-    return { backup, ...(operation.group && moment && { asOfMs: moment.beganAtMs }) };
+    return {
+      backup,
+      ...(operation.group && moment && { asOfMs: moment.beganAtMs }),
+      ...(writer && { hostname: writer }),
+    };
   };
 }
 

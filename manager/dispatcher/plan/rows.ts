@@ -40,6 +40,7 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
 import type { ClusterWireguard, WireguardSettings } from '#proto/types/wireguard.ts';
 import { composeNameOf } from '../../orchestrator/hostnames/names.ts';
+import { keptNodeNameOf } from '../../orchestrator/hostnames/node-names.ts';
 import { keepsHostnames, slotHostnameOf } from '../../orchestrator/hostnames/slots.ts';
 import { isUnhealthy } from '../../orchestrator/lifecycle.ts';
 import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
@@ -75,9 +76,13 @@ export function assignedTask(task: Task): AssignedTask {
   };
 }
 
-export function assignedHostnameOf(view: StoreView, task: Task): Pick<AssignedTask, 'hostname'> {
-  const hostname = isTerminal(task.status.state) ? undefined : slotHostnameOf(view, task);
-  return hostname === undefined ? {} : { hostname };
+export function assignedHostnameOf(
+  view: StoreView,
+  task: Task,
+): Pick<AssignedTask, 'hostname' | 'nodeHostname'> {
+  if (isTerminal(task.status.state)) return {};
+  const [hostname, nodeHostname] = [slotHostnameOf(view, task), keptNodeNameOf(view, task)];
+  return { ...(hostname && { hostname }), ...(nodeHostname && { nodeHostname }) };
 }
 
 /** Nodes record the project with the task's output, which outlives the service. */
@@ -359,7 +364,7 @@ export function attachedEndpoint(attachment: ContainerAttachment): EndpointInfo 
 function taskNames(view: StoreView, task: Task): string[] {
   const revision = view.revision(task.serviceId, task.specVersion);
   if (revision === undefined || task.nodeId === undefined) return [];
-  const facts = templateFacts(task, revision, view.nodes.get(task.nodeId));
+  const facts = templateFacts(view, task, revision);
   const { hostname } = revision.task.container;
   const names = [
     taskNameOf(facts),
@@ -382,12 +387,13 @@ export function hasSlotNames({ services, nodes }: StoreView, task: Task): boolea
   return !isAskedToStop(task) || isUp(task.nodeId && nodes.get(task.nodeId));
 }
 
-function templateFacts(task: Task, revision: Revision, node: Node | undefined): TemplateFacts {
+function templateFacts(view: StoreView, task: Task, revision: Revision): TemplateFacts {
   const { serviceName: name, serviceLabels: labels } = revision;
+  const node = task.nodeId && view.nodes.get(task.nodeId);
   const { hostname = '', platform } = node?.description ?? {};
   return {
     service: { id: task.serviceId, name, ...(labels === undefined ? {} : { labels }) },
-    node: { id: task.nodeId ?? '', hostname, ...platform },
+    node: { id: task.nodeId ?? '', hostname: keptNodeNameOf(view, task) ?? hostname, ...platform },
     task: { id: task.id, slot: task.slot },
   };
 }

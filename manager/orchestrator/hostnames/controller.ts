@@ -6,20 +6,23 @@ import type { StoreView } from '../../store/view.ts';
 import type { Controller } from '../controller.ts';
 import { servicesInScope } from '../in-scope.ts';
 import { EMPTY_PLAN } from '../plans.ts';
-import { inheritedHostnameOf, keepsHostnames, tasksBySlot } from './slots.ts';
+import { keepsNodeNames, nodeNameChanges } from './node-names.ts';
+import { inheritedHostnameOf, keepsHostnames, restoredHostnameOf, tasksBySlot } from './slots.ts';
 
 /** Limit on the kept names of services that no longer exist. */
 const UNUSED_MAX = 10_000;
 
 /**
  * Stores the host name that a slot inherits, before the reaper deletes the task that had it. It waits until that task is
- * replaced or removed, so that most slots need no row.
+ * replaced or removed, so that most slots need no row. Also stores the names of nodes on which data depends.
  */
 export const hostnameController: Controller = {
   name: 'hostnames',
   plan(view, { scope }) {
-    const services = servicesInScope(view, scope).filter(keepsHostnames);
-    const changes = services.flatMap((service) => planService(view, service));
+    const changes = servicesInScope(view, scope).flatMap((service) => [
+      ...(keepsHostnames(service) ? planService(view, service) : []),
+      ...(keepsNodeNames(service.spec) ? nodeNameChanges(view, service) : []),
+    ]);
     if (changes.length === 0) return EMPTY_PLAN;
     return { changes: [...changes, ...dropUnused(view)] };
   },
@@ -27,7 +30,8 @@ export const hostnameController: Controller = {
 
 function planService(view: StoreView, service: Service): Change[] {
   return [...tasksBySlot(view, service)].flatMap(([id, tasks]): Change[] => {
-    const name = tasks.some(comesOrGoes) ? inheritedHostnameOf(view, id, tasks) : undefined;
+    const changing = tasks.findLast(comesOrGoes);
+    const name = changing && (restoredHostnameOf(view, changing) ?? inheritedHostnameOf(view, id, tasks));
     if (name === undefined || name === view.hostnames.get(id)?.name) return [];
     return [{ kind: 'putHostname', hostname: { id, name } }];
   });

@@ -1,11 +1,12 @@
 import { memoize } from '#proto/base/memoize.ts';
-import { hostnameFromId } from '#proto/types/hostnames.ts';
+import { hostnameFromId, isContainerId } from '#proto/types/hostnames.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, networkIdsOf } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
+import { type MountingTask, mountOf, mountsOf, tasksByVolume } from '../volumes/bindings.ts';
 import { defaultHostnameOf, slotIdOf } from './names.ts';
 
 /* The tasks of a slot have one host name, because programs such as RabbitMQ and MongoDB find their data by it. */
@@ -21,8 +22,32 @@ export function slotHostnameOf(view: StoreView, task: Task): string | undefined 
   const service = view.services.get(task.serviceId);
   if (service === undefined || !keepsHostnames(service) || !needsHostname(view, task)) return undefined;
   const id = slotIdOf(service.spec, task);
-  const inherited = ownHostnameOf(task) ?? inheritedHostnameOf(view, id, tasksBySlot(view, service).get(id));
+  const inherited =
+    ownHostnameOf(task) ??
+    restoredHostnameOf(view, task) ??
+    inheritedHostnameOf(view, id, tasksBySlot(view, service).get(id));
   return inherited ?? defaultHostnameOf(service.spec, task);
+}
+
+/** Returns the name that a backup of the volume must record: that of the one slot that writes to it, if it is inherited. */
+export function writerHostnameOf(view: StoreView, volume: string): string | undefined {
+  const writers = (view.volumes.get(volume)?.users ?? [])
+    .flatMap(({ serviceId }) => tasksByVolume(view, serviceId).get(volume) ?? [])
+    .filter((task) => !mountOf(view, task, volume)?.readOnly);
+  const names = new Set(writers.flatMap(({ task }) => slotHostnameOf(view, task) ?? []));
+  const [name] = names;
+  return names.size === 1 && isContainerId(name) ? name : undefined;
+}
+
+/** Returns the name under which the restored data of a task was written. Of the replicas that share a volume, the first gets it. */
+export function restoredHostnameOf(view: StoreView, task: MountingTask): string | undefined {
+  const { serviceId, specVersion } = task;
+  const isOwn = (volume: string): boolean =>
+    task.slot === 1 || !mountOf(view, { serviceId, specVersion, slot: 1 }, volume);
+  return mountsOf(view, task)
+    .flatMap(({ source, readOnly }) => (!readOnly && isOwn(source) && view.volumes.get(source)) || [])
+    .map(({ data }) => data?.replacement?.hostname)
+    .find(isContainerId);
 }
 
 /**

@@ -57,6 +57,8 @@ export interface RepositoryAccess {
   readonly mayCreate: boolean;
   /** See BackupSubject. */
   readonly volumesElsewhere?: readonly string[];
+  /** See BackupSubject. */
+  readonly hostname?: string;
   /** See RepositoryCheck. */
   readonly rottenPacks: readonly string[];
 }

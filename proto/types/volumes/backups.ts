@@ -1,5 +1,6 @@
 import { DAY_MS } from '../../base/duration.ts';
 import { refused, ShoalError } from '../../base/errors.ts';
+import { isContainerId } from '../hostnames.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import { BACKUP_CONTENTS } from './contents.ts';
 import { choiceText, isOfManagers, lineChoicesOf, refuseFork } from './forks.ts';
@@ -37,6 +38,7 @@ export function tagsOf(subject: BackupSubject): string[] {
     subject.isForDeployment && 'deployment',
     contents,
     stack && `stack=${stack}`,
+    subject.hostname && `hostname=${subject.hostname}`,
     subject.volumesElsewhere && `elsewhere=${subject.volumesElsewhere.join('+')}`,
     moment && `moment=${[moment.beganAtMs, ...moment.volumes].join('+')}`,
     subject.isInPart && 'part',
@@ -72,6 +74,7 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
   if (tags.includes('images')) return { ...cluster, holdsImages: true };
   if (name === undefined || uid === undefined) return undefined;
   const contents = BACKUP_CONTENTS.find((word) => tags.includes(word));
+  const hostname = tags.find((tag) => tag.startsWith('hostname='))?.slice('hostname='.length);
   return {
     ...cluster,
     volume: { name, uid, generation: Number(generation) || 0 },
@@ -80,6 +83,7 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
     ...(tags.includes('deployment') && { isForDeployment: true }),
     ...(contents && { contents }),
     ...(stack && { stack }),
+    ...(isContainerId(hostname) && { hostname }),
     ...(elsewhere && { volumesElsewhere: elsewhere.split('+') }),
     ...momentIn(moment),
   };

@@ -16,6 +16,8 @@ export interface BackupSubject extends Writer {
   readonly stack?: string;
   /** The stack's volumes that have their backups in another repository. */
   readonly volumesElsewhere?: readonly string[];
+  /** The host name of the volume's writer, if that is the id of a former container, which no file can give again. */
+  readonly hostname?: string;
   /** A deployment has asked for it. */
   readonly isForDeployment?: boolean;
   readonly contents?: BackupContents;

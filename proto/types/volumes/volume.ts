@@ -149,6 +149,8 @@ export interface Replacement extends Rewind {
   readonly earlier?: readonly Rewind[];
   /** The folder that was set aside for it; absent for a new volume. */
   readonly former?: { readonly nodeId: NodeId; readonly generation: number };
+  /** The host name under which the restored data was written, if the backup tells it. */
+  readonly hostname?: string;
 }
 
 /** Writes that a failover, or an automatic restore or reset, may have left in the replaced folder. */
@@ -327,6 +329,8 @@ export interface OperationStatus {
   readonly asOfMs?: number;
   /** The step `load` has found that an earlier task or daemon ended before the restore command did. */
   readonly isInterrupted?: boolean;
+  /** See `BackupSubject.hostname`. */
+  readonly hostname?: string;
 }
 
 export interface VolumeOutcome

@@ -68,6 +68,7 @@ const assignedTask = object<AssignedTask>(
     hostname: text,
     qosClass: fc.constantFrom('stateless', 'expiring'),
     replacesHealthy: fc.boolean(),
+    nodeHostname: text,
     predecessor: object(
       { taskId: anyId<'task'>() },
       { isRestart: flag, volumePaths: fc.constant(['/data']), writtenFilesOn: text },

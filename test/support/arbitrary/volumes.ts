@@ -37,6 +37,7 @@ const replacement = object<types.Replacement>(
   { ...rewind, operationId: count },
   {
     isAutomatic: flag,
+    hostname: text,
     earlier: shortList(object<types.Rewind>(rewind, { isAutomatic: flag })),
     former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, {}),
   },
@@ -84,7 +85,7 @@ const asides = shortList(
 );
 const status = object<types.OperationStatus>(
   { operationId: count, step, isDone: flag, copiedBytes: count, totalBytes: count },
-  { error: text, backup, pauseMs: count, asOfMs: count, isInterrupted: flag },
+  { error: text, backup, pauseMs: count, asOfMs: count, isInterrupted: flag, hostname: text },
 );
 const standby = object<types.StandbyCopy>(
   { id: count, nodeId, atMs: count },

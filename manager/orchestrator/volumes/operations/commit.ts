@@ -108,6 +108,7 @@ function replacementOf(
     ...(former && { former }),
     ...(isAutomatic && { isAutomatic }),
     ...(earlier.length > 0 && { earlier }),
+    ...(operation.status?.hostname && { hostname: operation.status.hostname }),
   };
 }
 

@@ -1,15 +1,18 @@
 import test from 'ava';
-import { endpointInfo } from '#manager/dispatcher/plan/rows.ts';
+import { assignedHostnameOf, endpointInfo } from '#manager/dispatcher/plan/rows.ts';
 import { defaultHostnameOf } from '#manager/orchestrator/hostnames/names.ts';
-import { slotHostnameOf } from '#manager/orchestrator/hostnames/slots.ts';
+import { slotHostnameOf, writerHostnameOf } from '#manager/orchestrator/hostnames/slots.ts';
+import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import { namedContainerId } from '#proto/types/hostnames.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { Task } from '#proto/types/objects.ts';
+import type { NodeDescription, Task } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { subjectOf, tagsOf } from '#proto/types/volumes/backups.ts';
 import { clusterRow, networkRow } from '../leader/rows.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
+import { OperatedCluster, REPOSITORY } from './volumes/operations/operated-cluster.ts';
 
 const LABELS = { [STACK_LABEL]: 'shop', 'shoal.names': 'compose' };
 const OLD_NAME = 'a'.repeat(12);
@@ -126,4 +129,36 @@ test('host names: similar and long names of services give valid names that diffe
   for (const name of names) t.regex(name, /^[a-z0-9][a-z0-9-]{0,61}[a-z0-9]$/);
   t.is(new Set(names).size, names.length);
   t.is(names[0], 'shop-a-b-1-xzazeepohd');
+});
+
+test('host names: a service with data keeps the name that its node had before a renaming', (t) => {
+  const namesAfterRenaming = (source?: string): unknown[] => {
+    const mounts = source ? [{ type: 'volume', source, target: '/data' } as const] : [];
+    const container = { image: 'mq:1', hostname: '{{.Node.Hostname}}', mounts };
+    const lab = new Lab({ task: { container, placement: { constraints: ['node.id==a'] } } });
+    const nodeId = 'a' as NodeId;
+    const description = { ...(lab.view.nodes.get(nodeId)?.description as NodeDescription), hostname: 'new' };
+    lab.commit([{ kind: 'setNodeStatus', nodeId, status: { state: 'ready' }, description }]);
+    lab.crash();
+    return [assignedHostnameOf(lab.view, lab.task).nodeHostname, endpointInfo(lab.view, lab.task)?.names[1]];
+  };
+  t.deepEqual(namesAfterRenaming('data-{{.Node.Hostname}}'), ['a', 'a']);
+  t.deepEqual(namesAfterRenaming(), [undefined, 'new']);
+});
+
+test('host names: a backup records an inherited name, and its restore gives it to the slot for good', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.database(['data'], REPOSITORY, { labels: LABELS });
+  const namesOf = (): unknown[] => cluster.running(db).map((task) => slotHostnameOf(cluster.view, task));
+  t.is(writerHostnameOf(cluster.view, 'data'), undefined);
+  for (const status of [{ hostname: OLD_NAME }, {}]) {
+    cluster.stall('copy');
+    cluster.request((view, context) =>
+      beginRestore(view, { items: [{ volume: 'data', backupId: 'abc' }] }, context),
+    );
+    cluster.answer('data', status);
+    t.deepEqual([namesOf(), writerHostnameOf(cluster.view, 'data')], [[OLD_NAME], OLD_NAME]);
+  }
+  const subject = { clusterId: 'c', epoch: 0, volume: { name: 'data', uid: 'u', generation: 1 } };
+  t.is(subjectOf(tagsOf({ ...subject, hostname: OLD_NAME }))?.hostname, OLD_NAME);
 });
