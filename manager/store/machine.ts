@@ -276,7 +276,6 @@ function hashed(table: TableName, row: object): object {
       isDeferred: undefined,
       isCutShort: undefined,
       wasStep: undefined,
-      wasStopped: undefined,
     }));
     const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };
     return {

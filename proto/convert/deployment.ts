@@ -87,7 +87,6 @@ const changedService = messageConverter<types.ChangedService, wire.ChangedServic
   isDeferred: optional(flag),
   isCutShort: optional(flag),
   wasStep: optional(flag),
-  wasStopped: optional(flag),
   requestsBefore: optional(messageConverter('requests', { requests: uint64, serverErrors: uint64 })),
 });
 

@@ -151,8 +151,6 @@ export interface ChangedService {
   readonly isCutShort?: boolean;
   /** The service was a step, which a rollback must not run if it creates the service again. */
   readonly wasStep?: boolean;
-  /** The service was stopped before the deployment. A rollback stops it again. */
-  readonly wasStopped?: boolean;
   /** The requests of the old tasks, if those of the new ones are compared with them. Dropped when the deployment has ended. */
   readonly requestsBefore?: ErrorCounts;
 }

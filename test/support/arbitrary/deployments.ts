@@ -55,7 +55,6 @@ const changedService = object<types.ChangedService>(
     isDeferred: flag,
     isCutShort: flag,
     wasStep: flag,
-    wasStopped: flag,
     requestsBefore: object({ requests: count, serverErrors: count }, {}),
   },
 );
