@@ -6,7 +6,12 @@ import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type PortConfig } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
-import { hasLateJoiner, hasStoppedJoiner, networkHostOf } from '../../orchestrator/dependencies/joins.ts';
+import {
+  hasLateJoiner,
+  hasStoppedJoiner,
+  isLastJoiner,
+  networkHostOf,
+} from '../../orchestrator/dependencies/joins.ts';
 import { isSamePort } from '../../orchestrator/endpoints.ts';
 import { isFilling } from '../../orchestrator/first-starts/records.ts';
 import {
@@ -40,7 +45,13 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   const starts = task.status.state < TaskState.Running;
   const mustListen = starts && followsCompose(service.spec) && !hasLateJoiner(view, service);
   const requiredPorts = mustListen
-    ? [...new Set([...requiredPortsOf(view, task), ...takenPortsOf(view, service, task)])]
+    ? [
+        ...new Set([
+          ...requiredPortsOf(view, task),
+          ...takenPortsOf(view, service, task),
+          ...portsLeftByHost(view, service, task),
+        ]),
+      ]
     : [];
   return {
     lifecycle: {
@@ -107,6 +118,20 @@ function takenPortsOf(view: StoreView, service: Service, task: Task): string[] {
       .filter((port) => status.movedPorts?.includes(publishedNameOf(port)))
       .map(portNameOf);
   });
+}
+
+/** Returns the ports for which a deployment's new task could not wait, because this sidecar waits for that task's health. */
+function portsLeftByHost(view: StoreView, service: Service, sidecar: Task): string[] {
+  const task = networkHostOf(view, sidecar);
+  const host = task && view.services.get(task.serviceId);
+  if (!task || !host || !isLastJoiner(view, host, service) || hasStoppedJoiner(view, host.id)) return [];
+  const isNew = view.deployments
+    .unfinishedOf(stackOf(host) ?? '')
+    .some(
+      ({ status }) =>
+        status.stage !== 'going-back' && status.changed.some(({ serviceId }) => serviceId === host.id),
+    );
+  return isNew ? [...requiredPortsOf(view, task), ...takenPortsOf(view, host, task)] : [];
 }
 
 /** Returns the ports of the task whose network a sidecar shares. A host that is still starting waits for them itself. */

@@ -79,8 +79,22 @@ function needsHealth({ dependsOn = [] }: ServiceSettings, { spec }: Service): bo
  * it may serve.
  */
 export function hasLateJoiner(view: StoreView, host: Service): boolean {
-  return directJoinersOf(view, host.id).some(
-    (each) => isOff(each) || needsHealth(settingsOf(each.spec), host),
+  return hasStoppedJoiner(view, host.id) || lateJoinersOf(view, host).length > 0;
+}
+
+/** Returns the services that join this one's tasks only once they are healthy. A job serves no port, so it does not count. */
+export function lateJoinersOf(view: StoreView, host: Service): Service[] {
+  return directJoinersOf(view, host.id).filter(
+    ({ spec }) => !isJob(spec.mode) && needsHealth(settingsOf(spec), host),
+  );
+}
+
+/** Whether a service starts after all others in its host's task, so that it can wait for the ports in the host's place. */
+export function isLastJoiner(view: StoreView, host: Service, { id, spec }: Service): boolean {
+  const awaitsIt = (other: Service): boolean =>
+    (settingsOf(other.spec).dependsOn ?? []).some(({ fullNames }) => fullNames.includes(spec.name));
+  return (
+    lateJoinersOf(view, host).some((each) => each.id === id) && !directJoinersOf(view, host.id).some(awaitsIt)
   );
 }
 

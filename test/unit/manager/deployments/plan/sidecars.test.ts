@@ -37,6 +37,23 @@ test('a changed or renamed sidecar must open the ports that close with the old o
   }
 });
 
+test('a sidecar that waits for the health of a new host must open the ports that were open', (t) => {
+  for (const order of ['start-first', 'stop-first'] as const) {
+    const late = sidecar('web:1', { after: 'vpn:healthy' });
+    const sim = serving(host('vpn:1'), late);
+    sim.actsAs.set('web:1', 'stuck');
+    sim.submit([host('vpn:2', 80, { update: { order } }), late]);
+    sim.advance(MINUTE_MS);
+    t.is(sim.task('web').joinedTaskId, sim.task('vpn').id, order);
+    t.deepEqual([sim.rulesOf('web')?.requiredPorts, sim.status().result], [['80/tcp'], undefined], order);
+    const { id } = sim.task('vpn');
+    sim.outcome = ({ joinedTaskId }, _spec, step) =>
+      joinedTaskId === id && step === 'start' ? 'fails' : 'works';
+    t.is(sim.finish(), 'rolled-back', order);
+    t.is(sim.images(), 'vpn:1 web:1', order);
+  }
+});
+
 test('no port is required of a sidecar that cannot open it, or beside one that is off', (t) => {
   const others = {
     job: [sidecar('web:stuck', JOB)],
