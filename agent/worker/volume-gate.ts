@@ -62,6 +62,7 @@ export class VolumeGate {
       setReach: (reach) => controller.setReach?.(reach),
       setPredecessor: (predecessor) => controller.setPredecessor?.(predecessor),
       setLifecycle: (lifecycle) => controller.setLifecycle?.(lifecycle),
+      writes: () => controller.writes?.(),
       phase: () => controller.phase(),
       info: () => controller.info(),
       routes: controller.routes,

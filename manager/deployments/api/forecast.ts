@@ -10,6 +10,7 @@ import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { examineService, explainService } from '../../orchestrator/explain/service.ts';
+import { keepingChanges } from '../../orchestrator/first-starts/records.ts';
 import { desiredOf } from '../../orchestrator/rollout/readiness.ts';
 import { mustRun, placedCountOf, slotsWithoutRoom } from '../../orchestrator/rollout/room.ts';
 import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
@@ -80,6 +81,8 @@ async function forecastWrites(
   const changes = [
     ...unfinished.map(({ id }): Change => ({ kind: 'delete', table: 'deployment', id })),
     ...prepared.changes,
+    // A first start that was cut short is a danger, and no lack of a node.
+    ...keepingChanges(start, prepared.spec.services),
     ...outline.removed.map(removalOf),
     ...outline.writes.flatMap(write),
   ];

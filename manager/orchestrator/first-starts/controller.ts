@@ -19,6 +19,7 @@ import {
   firstStartAt,
   isGuarded,
   isRecorded,
+  KEPT,
   keepingOf,
   keyOf,
   type Place,
@@ -46,10 +47,9 @@ export const firstStartController: Controller = {
     if (services.length === 0) return EMPTY_PLAN;
     const steps = usesOf(view, services).map((use): Next & { readonly use: Use } => {
       const next = nextOf(view, use, nowMs);
-      // The user may have emptied the data, so the next start is guarded, too.
       return {
         use,
-        ...(isKept(view, next.start) ? { start: { state: 'begun', taskIds: [] } as const } : next),
+        ...(isKept(view, next.start) ? { start: KEPT } : next),
       };
     });
     const changed = steps.flatMap(({ use: { place }, start }) =>

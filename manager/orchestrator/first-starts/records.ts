@@ -148,6 +148,18 @@ function hasCutStart({ firstStarts }: Node): boolean {
   return firstStarts?.some(isCut) === true;
 }
 
+/** What a first start becomes when its data is accepted. The user may have emptied that, so the next start is guarded, too. */
+export const KEPT: FirstStart = { state: 'begun', taskIds: [] };
+
+/** Returns the changes that let the tasks of these specs use their data as it is. */
+export function keepingChanges(view: StoreView, specs: readonly ServiceSpec[]): Change[] {
+  const cuts = new Map(specs.flatMap((spec) => cutStartsOf(view, spec)).map((cut) => [keyOf(cut), cut]));
+  return putFirstStarts(
+    view,
+    [...cuts.values()].map((cut) => [cut, KEPT]),
+  );
+}
+
 /** Returns a text such as `volume shop_data may be incomplete: shop_db was killed in its first start`. */
 export function cutText(view: StoreView, cut: CutStart): string {
   return `${placeText(view, cut)} may be incomplete: ${cut.service} ${CUTS[cut.state]} in its first start`;
