@@ -1,18 +1,14 @@
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
-import type { Deployment } from '#proto/types/deployment.ts';
-import type { Cluster, Node, Service, Task } from '#proto/types/objects.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
-import { withStoredStep } from '#proto/types/volumes/steps.ts';
-import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { CommittedEntry, StateMachine } from '../consensus/consensus.ts';
 import { applyTransaction, type Outcome } from './apply/transaction.ts';
 import { eventOf } from './apply/writer.ts';
+import { hashed } from './hashed-rows.ts';
 import { decodeEntry, decodeParts, type EntryContent, type LoggedTransaction } from './log-entry.ts';
 import type { PendingParts } from './parts.ts';
 import { missingPartError, NO_PARTS, type TransactionName, updateParts } from './parts.ts';
-import type { TableName } from './schema.ts';
 import { TABLES } from './schema.ts';
 import { readSnapshot, writeSnapshot } from './snapshot.ts';
 import { TablesCopy, TablesDraft, TablesView } from './store-copy.ts';
@@ -210,87 +206,6 @@ export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PAR
   for (const { proposer, serial, number, count, data } of parts)
     hash.update(`part ${term} ${proposer} ${serial} ${number} ${count} ${data.length}\n`).update(data);
   return hash.digest('hex');
-}
-
-/** Leaves out the fields that managers of older releases drop without harm, and names steps as they do. */
-function hashed(table: TableName, row: object): object {
-  if (table === 'task')
-    return {
-      ...row,
-      status: {
-        ...(row as Task).status,
-        fault: undefined,
-        openPorts: undefined,
-        oomKill: undefined,
-        writes: undefined,
-        hasListened: undefined,
-        hasWrittenFiles: undefined,
-      },
-    };
-  if (table === 'service') {
-    const { update } = row as Service;
-    return { ...row, update: update && { ...update, placedBefore: undefined } };
-  }
-  if (table === 'node') {
-    const { description } = row as Node;
-    return {
-      ...row,
-      firstStarts: undefined,
-      description: description && { ...description, routedSubnets: undefined },
-    };
-  }
-  if (table === 'volume') {
-    const { data, operation, lastBackup, copies, standby } = row as Volume;
-    return {
-      ...row,
-      sharedLabels: undefined,
-      files: undefined,
-      firstStart: undefined,
-      lastPause: undefined,
-      lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
-      losses: undefined,
-      copies: copies.map((copy) => ({
-        ...copy,
-        asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined })),
-      })),
-      data: data && { ...data, replacement: undefined, isUnconfirmed: undefined, isHeldBack: undefined },
-      standby: standby && { ...standby, writers: undefined },
-      operation: operation && {
-        ...withStoredStep(operation),
-        group: undefined,
-        standby: operation.standby && { ...operation.standby, writers: undefined },
-      },
-    };
-  }
-  if (table === 'cluster') {
-    const { backup } = row as Cluster;
-    const last = backup?.last && { ...backup.last, isMissing: undefined, lacksImages: undefined };
-    return { ...row, line: undefined, backup: backup && { ...backup, last } };
-  }
-  if (table === 'deployment') {
-    const { status } = row as Deployment;
-    const changed = status.changed.map((entry) => ({
-      ...entry,
-      hasRun: undefined,
-      isKept: undefined,
-      isDeferred: undefined,
-      isCutShort: undefined,
-      wasStep: undefined,
-    }));
-    const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };
-    return {
-      ...row,
-      status: {
-        ...status,
-        changed,
-        movedPorts: undefined,
-        keptStarts: undefined,
-        unjudged: undefined,
-        ...ofFiles,
-      },
-    };
-  }
-  return table === 'revision' ? { ...row, author: undefined, verdict: undefined, isRestart: undefined } : row;
 }
 
 /** Sorts the keys of objects for JSON.stringify; arrays keep their order. */

@@ -6,6 +6,7 @@ import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { hasFailed } from '#proto/types/verdict.ts';
 import { failedTaskOf, resultOfRun } from '../jobs.ts';
 import { isUnhealthy } from '../lifecycle.ts';
+import { mayEnd } from '../roles.ts';
 import { slotsWithoutRoom } from '../rollout/room.ts';
 import { currentVerdictOf } from '../rollout/verdicts.ts';
 import { currentUpdateOf, isPaused, type ServiceState } from '../service-state.ts';
@@ -28,6 +29,8 @@ export function isMet(state: ServiceState, condition: Condition, anySpec: boolea
   const { view, service } = state;
   const { mode } = service.spec;
   if (service.withoutRun && isJob(mode)) return true;
+  // A script without replicas has nothing to do. Compose skips such a dependency, too.
+  if (mode.kind === 'replicated' && mode.replicas === 0 && mayEnd(service)) return true;
   // Only a service that was healthy falls asleep.
   if (service.asleep) return !service.stopped && condition !== 'completed';
   if (isJob(mode) && condition === 'completed') return hasCompleted(state);

@@ -221,7 +221,7 @@ services:
 `,
   });
   const { MayEnd, StartsFirst, Inactive } = (await loadStack({ cwd, env })).stack;
-  t.deepEqual([MayEnd, StartsFirst, Inactive], [['shop_setup'], ['shop_web'], ['shop_admin-ui']]);
+  t.deepEqual([MayEnd, StartsFirst, Inactive], [['shop_setup', 'shop_web'], ['shop_web'], ['shop_admin-ui']]);
 });
 
 test('compose: if it cannot read the files, the error has its reason and the unset variables, but no value', async (t) => {

@@ -21,7 +21,7 @@ test('a rollback creates removed services again, and runs no step', async (t) =>
     lab.view.tasks.byService(id).map((task) => ({ kind: 'setTaskStatus', taskId: task.id, status })),
   );
   await lab.deploy({ Services: [service('web')] });
-  await lab.api.call('POST', '/shoal/stacks/shop/rollback');
+  t.like(await lab.api.call('POST', '/shoal/stacks/shop/rollback'), { status: 200 });
   await lab.settle();
   const counts = [...lab.view.services.all()].map(
     ({ id, spec }) => `${spec.name} ${lab.view.tasks.byService(id).length}`,

@@ -1,0 +1,89 @@
+import { withStoredStep } from '#proto/types/volumes/steps.ts';
+import type { RowOf, TableName } from './schema.ts';
+
+/** Leaves out the fields that managers of older releases drop without harm, and names steps as they do. */
+const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
+  task: (row) => {
+    return {
+      ...row,
+      status: {
+        ...row.status,
+        fault: undefined,
+        openPorts: undefined,
+        oomKill: undefined,
+        writes: undefined,
+        hasListened: undefined,
+        hasWrittenFiles: undefined,
+      },
+    };
+  },
+  service: (row) => {
+    const { update } = row;
+    return { ...row, update: update && { ...update, placedBefore: undefined } };
+  },
+  node: (row) => {
+    const { description } = row;
+    return {
+      ...row,
+      firstStarts: undefined,
+      description: description && { ...description, routedSubnets: undefined },
+    };
+  },
+  volume: (row) => {
+    const { data, operation, lastBackup, copies, standby } = row;
+    return {
+      ...row,
+      sharedLabels: undefined,
+      files: undefined,
+      firstStart: undefined,
+      lastPause: undefined,
+      lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
+      losses: undefined,
+      copies: copies.map((copy) => ({
+        ...copy,
+        asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined })),
+      })),
+      data: data && { ...data, replacement: undefined, isUnconfirmed: undefined, isHeldBack: undefined },
+      standby: standby && { ...standby, writers: undefined },
+      operation: operation && {
+        ...withStoredStep(operation),
+        group: undefined,
+        standby: operation.standby && { ...operation.standby, writers: undefined },
+      },
+    };
+  },
+  cluster: (row) => {
+    const { backup } = row;
+    const last = backup?.last && { ...backup.last, isMissing: undefined, lacksImages: undefined };
+    return { ...row, line: undefined, backup: backup && { ...backup, last } };
+  },
+  deployment: (row) => {
+    const { status } = row;
+    const changed = status.changed.map((entry) => ({
+      ...entry,
+      hasRun: undefined,
+      isKept: undefined,
+      isDeferred: undefined,
+      isCutShort: undefined,
+      wasStep: undefined,
+    }));
+    const ofFiles = { writesFiles: undefined, files: undefined, filesBefore: undefined };
+    return {
+      ...row,
+      status: {
+        ...status,
+        changed,
+        movedPorts: undefined,
+        keptStarts: undefined,
+        unjudged: undefined,
+        ...ofFiles,
+      },
+    };
+  },
+  revision: (row) => ({ ...row, author: undefined, verdict: undefined, isRestart: undefined }),
+};
+
+/** Returns what counts of a row for the hash of the state. */
+export function hashed<T extends TableName>(table: T, row: RowOf<T>): object {
+  return HASHED[table]?.(row) ?? row;
+}
