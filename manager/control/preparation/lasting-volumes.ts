@@ -62,6 +62,11 @@ export function withLastingVolumes(
   };
 }
 
+/** Returns the option of `service update` that lets each task start with an empty volume at a path. */
+export function scratchMountOption(path: string): string {
+  return `--mount-add type=volume,dst=${path},volume-label=${VOLUME_SETTINGS.follows.label}=false`;
+}
+
 export function allowsOverlap({ volume }: Mount): boolean {
   return volumeSettingsOf(volume).allowsOverlap;
 }

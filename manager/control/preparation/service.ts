@@ -3,7 +3,6 @@ import { Findings, formatProblem } from '#proto/text/deployment-problems.ts';
 import { acceptsByLabel } from '#proto/types/dangers.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
-import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { hostFoldersText, tieConstraintOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
@@ -16,7 +15,7 @@ import type { PinModules } from '../image-pin.ts';
 import { SECOND_WRITER_WAY } from '../volume-checks.ts';
 import { foreignWriters, lostMounts } from './data-dangers.ts';
 import { withImageVolumes } from './image-volumes.ts';
-import { derivedPathsOf } from './lasting-volumes.ts';
+import { derivedPathsOf, scratchMountOption } from './lasting-volumes.ts';
 import { checkNodePorts } from './node-ports.ts';
 import { leftFolders, placeLines } from './places/lines.ts';
 import { withPlaces } from './places/prepare.ts';
@@ -94,10 +93,7 @@ function prepared(view: StoreView, request: SpecsRequest, wanted: ServiceSpec): 
   );
   if (lasting.length > 0) throw invalid(lasting.map(formatProblem).join('\n'));
   const [loss] = dangers.filter(({ Accept }) => Accept);
-  if (loss !== undefined)
-    throw refused(
-      `service ${name}: ${loss.Message}. To discard it, update the service with ${scratchMountOption('PATH')}`,
-    );
+  if (loss !== undefined) throw refused(`service ${name}: ${loss.Message}`);
   const present = view.services.byName(name)?.spec;
   const isNamed = derivedPathsOf(spec).some((path) => !derivedPathsOf(present).includes(path));
   // Unlike a plan, a reply has no place for notes about what stays as it is.
@@ -174,10 +170,6 @@ function restorationNotes(before: ServiceSpec, given: ServiceSpec, spec: Service
         ]
       : []),
   ];
-}
-
-function scratchMountOption(path: string): string {
-  return `--mount-add type=volume,dst=${path},volume-label=${VOLUME_SETTINGS.follows.label}=false`;
 }
 
 /** Tells what is new about the nodes to which its data keeps a service. */

@@ -16,6 +16,7 @@ import {
   derivedPathsOf,
   lastingPathsOf,
   pathOf,
+  scratchMountOption,
   unnamedPathsOf,
   withLastingVolumes,
 } from './lasting-volumes.ts';
@@ -173,8 +174,11 @@ function lostVolumes(view: StoreView, service: Service, { request, spec }: Outco
     .map(pathOf);
   return unnamedPathsOf(running, declared ?? []).flatMap((path) => {
     const reason = scratch?.includes(path) ? undefined : whyNotAdopted(view, service, spec, path);
+    const way = request.isLiteral
+      ? `. To discard it, update the service with ${scratchMountOption(path)}`
+      : '';
     return reason === undefined
       ? []
-      : `the data at ${path} is lost, because the running task has it in an anonymous volume, and ${reason}. To keep it, first copy it out with "shoal cp"`;
+      : `the data at ${path} is lost, because the running task has it in an anonymous volume, and ${reason}. To keep it, first copy it out with "shoal cp"${way}`;
   });
 }

@@ -121,6 +121,17 @@ test('an anonymous volume with the empty driver of --mount volume-nocopy gets a 
   t.is([...lab.view.volumes.all()].filter(({ data }) => data?.nodeId).length, 1);
 });
 
+test("a running task's anonymous volume is not replaced by another, unless it is marked as scratch", async (t) => {
+  await using lab = await openLab();
+  await send(lab, db());
+  declare(lab, '/data');
+  const before = running(lab);
+  t.regex(textOf(await send(lab, db({ Mounts: [DATA] }))), /^4\d\d .*data at \/data is lost.*dst=\/data,/);
+  t.deepEqual(running(lab), before);
+  const VolumeOptions = { Labels: { 'shoal.volume.follow': 'false' } };
+  t.is((await send(lab, db({ Mounts: [{ Type: 'volume', Target: '/data', VolumeOptions }] }))).status, 200);
+});
+
 test('the order start-first does not give the volume of an image two writers', async (t) => {
   await using lab = await openLab();
   declare(lab, '/data');
