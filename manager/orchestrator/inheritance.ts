@@ -8,7 +8,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { compareAge, isActive, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
+import { compareAge, isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { differenceOf } from './task-difference.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
@@ -40,7 +40,8 @@ export function inheritanceOf(view: StoreView, task: Task): Inheritance | undefi
   const from = holderOf(view, task, task);
   const before = from && view.revision(from.serviceId, from.specVersion);
   if (from === undefined || before === undefined) return undefined;
-  const isRestart = followsCompose(service.spec) && keepsContainer(view, before, own);
+  const isRestart =
+    followsCompose(service.spec) && keepsContainer(view, before, own) && !hasOtherData(view, from);
   const sharesFiles = writableFilesOf(before).some((path) => writableFilesOf(own).includes(path));
   const volumePaths = handedPathsOf(view, service, task, before, own);
   return isRestart || sharesFiles || volumePaths.length > 0
@@ -93,6 +94,18 @@ function keepsContainer(view: StoreView, before: Revision, own: Revision): boole
     .filter(({ specVersion }) => specVersion >= before.specVersion && specVersion <= own.specVersion)
     .map(({ task, isRestart }) => ({ count: task.forceUpdate ?? 0, isRestart }));
   return counts.every(({ count, isRestart }, at) => isRestart || count <= (counts[at - 1]?.count ?? count));
+}
+
+/** Whether a volume was reset or restored since a task began. A container's own files may say that it is set up already. */
+function hasOtherData(view: StoreView, task: Task): boolean {
+  return boundVolumesOf(view, task)
+    .flatMap(({ outcomes }) => outcomes)
+    .some(
+      ({ kind, error, endedAtMs }) =>
+        (kind === 'reset' || kind === 'restore') &&
+        !error &&
+        endedAtMs >= (runningSinceMs(task) ?? task.createdAtMs),
+    );
 }
 
 /**

@@ -68,7 +68,7 @@ A restart on the same node keeps the files that a container has written outside 
 The files move to the new container. A restart with the order \`start-first\` copies them instead, without \`*.pid\` files. The old task is frozen
 during the copy, for up to 5 s, and what it writes afterwards is lost.
 
-**Files outside volumes end with their task** in an update, with \`docker service update --force\`, and when the replica moves.
+**Files outside volumes end with their task** in an update, with \`docker service update --force\`, when the replica moves, and when its volume is reset or restored.
 To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
 
 A tmpfs stays writable after a crash. In a container that Docker has restarted, it can be writable only for root.

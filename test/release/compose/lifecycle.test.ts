@@ -86,14 +86,14 @@ test.serial(
     await withSharedPair(t, async (cluster) => {
       const { deploy, inDb, shoal } = await projectOn(cluster);
       const check = 'healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: 1}';
-      const vpn = `vpn: {${BASE}, restart: always, command: [sh, -c, 'until [ -e /crash ]; do sleep 0.1; done; exit 1']}`;
+      const vpn = `vpn: {${BASE}, restart: always, command: [sh, -c, 'until [ -e /dev/shm/crash ]; do sleep 0.1; done; exit 1']}`;
       const services = `${vpn}, db: {${DB}, ${check}, network_mode: "service:vpn"}`;
       const inVpn = (script: string) => shoal(['service', 'exec', 'shop_vpn', '--', 'sh', '-c', script]);
       await deploy(services, '1', '--detach');
       await waitFor('the import runs', async () => (await inDb('test -e /data/rows')) === 'exit 0');
       await shoal(['stack', 'abort', 'shop']);
-      await inVpn('touch /crash');
-      await waitFor('vpn runs again', async () => (await inVpn('test ! -e /crash')) === 'exit 0');
+      await inVpn('touch /dev/shm/crash');
+      await waitFor('vpn runs again', async () => (await inVpn('test ! -e /dev/shm/crash')) === 'exit 0');
       t.regex(await shoal(['status']), /only localhost.*shoal restart shop_db --force/s);
       await inDb('touch /go');
       const NETWORK = 'readlink /proc/self/ns/net';

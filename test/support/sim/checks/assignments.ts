@@ -31,7 +31,17 @@ function rowsOf({ version, self, tasks, revisions, ...tables }: NodeAssignments)
   const rows = new Map<string, unknown>([['self', self]]);
   for (const [
     id,
-    { state, replacesHealthy, hostname, nodeHostname, qosClass, newerFiles, restoredFiles, ...task },
+    {
+      state,
+      predecessor,
+      replacesHealthy,
+      hostname,
+      nodeHostname,
+      qosClass,
+      newerFiles,
+      restoredFiles,
+      ...task
+    },
   ] of tasks)
     rows.set(`tasks/${id}`, task);
   for (const key of revisions.keys()) rows.set(`revisions/${key}`, true);

@@ -3,6 +3,7 @@ import { lostWrites, whyNotAdopted } from '#manager/control/preparation/containe
 import { inheritedFilesOf } from '#manager/dispatcher/plan/predecessor.ts';
 import { writtenFileWarnings } from '#manager/orchestrator/inherited-pins.ts';
 import { derivedVolumeName } from '#manager/orchestrator/volumes/derived.ts';
+import { rowOf } from '#manager/orchestrator/volumes/records.ts';
 import type { Predecessor } from '#proto/types/assignments.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -200,4 +201,22 @@ test('a rollback keeps an anonymous volume whose task was stopped for a successo
     sim.service('app', spec);
   };
   t.deepEqual(app.after(change), { node: 'b', volumePaths: ['/data'] });
+});
+
+test('a task whose volume was reset gets a fresh container', (t) => {
+  const app = new Replica('compose', { mounts: [{ type: 'volume', source: 'data', target: '/data' }] });
+  const { sim } = app;
+  const crashAfter =
+    (kind: 'backup' | 'reset') =>
+    (task: Task): void => {
+      const times = { startedAtMs: sim.nowMs, endedAtMs: sim.nowMs };
+      const outcomes = [{ id: 1, kind, failures: 0, nodeId: sim.node('b'), ...times }];
+      for (const { data, ...row } of [...sim.view.volumes.all()].map(rowOf)) {
+        const volume = { ...row, outcomes, ...(data && { data: { ...data, state: 'ready' as const } }) };
+        sim.commit([{ kind: 'putVolume', volume }]);
+      }
+      app.crash(task);
+    };
+  t.deepEqual(app.after(crashAfter('backup')), KEPT);
+  t.deepEqual(app.after(crashAfter('reset')), { node: 'b' });
 });
