@@ -27,8 +27,8 @@ export interface Pin {
   readonly nodeId: NodeId;
   /** Why the task can run nowhere else, and how to change that. If absent, another node is chosen when this one does not fit. */
   readonly required?: { readonly reason: string; readonly remedy: string };
-  /** A recent failure on the node is no reason to choose another. */
-  readonly ignoresFailures?: boolean;
+  /** The node has the files of the task's predecessor. A lack of memory there is a reason to choose another, but a failure is not. */
+  readonly isOfPredecessor?: boolean;
   /** The node may be drained or paused. */
   readonly ignoresAvailability?: boolean;
   /** The node need not satisfy constraints and affinities, and may be a manager. */
@@ -142,7 +142,9 @@ class PlacementPass {
       ignoresAvailability,
       ...(ignoresPlacement && { constraints: [], neighbours: [], offManagersIn: undefined }),
     };
-    const isAvoided = !required && !pin.ignoresFailures && failed.some(({ nodeId }) => nodeId === pin.nodeId);
+    const isAvoided = pin.isOfPredecessor
+      ? !load.hasRoomFor(own)
+      : !required && failed.some(({ nodeId }) => nodeId === pin.nodeId);
     if (!isAvoided && fits(load, demand)) this.#assign(task, load, own);
     else if (required === undefined) return false;
     else this.#refuse([task], `${required.reason}: ${this.#explain([load], demand)}; or ${required.remedy}`);

@@ -41,7 +41,10 @@ export function inheritanceOf(view: StoreView, task: Task): Inheritance | undefi
   const before = from && view.revision(from.serviceId, from.specVersion);
   if (from === undefined || before === undefined) return undefined;
   const isRestart =
-    followsCompose(service.spec) && keepsContainer(view, before, own) && !hasOtherData(view, from);
+    followsCompose(service.spec) &&
+    keepsContainer(view, before, own) &&
+    keepsHostContainer(view, from, task) &&
+    !hasOtherData(view, from);
   const sharesFiles = writableFilesOf(before).some((path) => writableFilesOf(own).includes(path));
   const volumePaths = handedPathsOf(view, service, task, before, own);
   return isRestart || sharesFiles || volumePaths.length > 0
@@ -94,6 +97,15 @@ function keepsContainer(view: StoreView, before: Revision, own: Revision): boole
     .filter(({ specVersion }) => specVersion >= before.specVersion && specVersion <= own.specVersion)
     .map(({ task, isRestart }) => ({ count: task.forceUpdate ?? 0, isRestart }));
   return counts.every(({ count, isRestart }, at) => isRestart || count <= (counts[at - 1]?.count ?? count));
+}
+
+/** Compose recreates a container with the one whose namespaces it shares. */
+function keepsHostContainer(view: StoreView, from: Task, task: Task): boolean {
+  const [before, own] = [from, task].map(({ joinedTaskId }) => {
+    const host = joinedTaskId && view.tasks.get(joinedTaskId);
+    return host && view.revision(host.serviceId, host.specVersion);
+  });
+  return before === undefined || own === undefined || keepsContainer(view, before, own);
 }
 
 /** Whether a volume was reset or restored since a task began. A container's own files may say that it is set up already. */

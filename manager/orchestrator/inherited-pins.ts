@@ -58,7 +58,7 @@ export function inheritedFilesPinOf(view: StoreView, task: Task, nowMs: number):
   const node = from?.nodeId && view.nodes.get(from.nodeId);
   if (from === undefined || !node || avoidedConditions(node).length > 0) return undefined;
   if (isMoving(view, from, task) || nodesTriedLast(view, task, nowMs).includes(node.id)) return undefined;
-  return { nodeId: node.id, ignoresFailures: true };
+  return { nodeId: node.id, isOfPredecessor: true };
 }
 
 /** Returns a line for each service that changed bound files keep on a node. */
