@@ -24,7 +24,7 @@ export interface Place {
   readonly nodeId?: NodeId | undefined;
 }
 
-export interface MountedPlace extends Place {
+interface MountedPlace extends Place {
   readonly target: string;
   /** A directory of the project begins with the project's files. */
   readonly isOfProject: boolean;

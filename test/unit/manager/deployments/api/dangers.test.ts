@@ -1,4 +1,5 @@
 import test from 'ava';
+import { putFirstStarts } from '#manager/orchestrator/first-starts/records.ts';
 import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
 import { unacceptedOf } from '#proto/text/plans/dangers.ts';
 import { file, publishing, StackLab, secretReference, service, volume } from './stack-lab.ts';
@@ -93,6 +94,21 @@ for (const [what, before, Services, danger] of CHANGES)
     }
     t.is((await lab.submit({ Services, Accept: danger ? [danger] : [] })).status, 201);
   });
+
+test('dangers: data whose first start was cut short is deployed only if that is accepted', async (t) => {
+  await using lab = await StackLab.open();
+  const Services = [writer('db', 'shop_data', { Labels: { 'shoal.lifecycle': 'compose' } })];
+  await lab.deploy({ Services });
+  await lab.api.call('DELETE', '/services/shop_db');
+  await lab.settle();
+  const firstStart = { state: 'killed', taskIds: [], service: 'shop_db', stack: 'shop' } as const;
+  lab.store.write(putFirstStarts(lab.view, [[{ name: 'shop_data' }, firstStart]]));
+  const { Dangers, Problems } = await lab.plan({ Services });
+  t.deepEqual([unacceptedOf(Dangers), Problems], [['unfinished-start:db'], []]);
+  t.regex(JSON.stringify((await lab.submit({ Services })).body), /shoal volume reset shop_data/);
+  await lab.deploy({ Services, Accept: ['unfinished-start:db'] });
+  t.is(lab.view.volumes.get('shop_data')?.firstStart?.state, 'finished');
+});
 
 test('dangers: an unknown one cannot be accepted', async (t) => {
   await using lab = await StackLab.open();

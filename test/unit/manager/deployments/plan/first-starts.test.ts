@@ -125,6 +125,25 @@ test('cut short: a bind mount is remembered by its node, also when the service i
   t.false([...sim.view.nodes.all()].some(({ firstStarts }) => firstStarts));
 });
 
+test('cut short: by a server that restarts while the managers take it for down, or that is given up', (t) => {
+  const statesAfter = (status: Parameters<typeof end>[1]) => {
+    const sim = importing();
+    const first = sim.task('db');
+    sim.nodeState(first.nodeId ?? '', 'down');
+    sim.advance(MINUTE_MS);
+    sim.actsAs.clear();
+    sim.report(first, status);
+    sim.nodeState(first.nodeId ?? '', 'ready');
+    return [sim.finish(), stateOf(sim), sim.images()];
+  };
+  t.deepEqual(statesAfter({ ...exit(137), ...FILLED }), ['rolled-back', 'killed', '']);
+  t.deepEqual(statesAfter({ state: TaskState.Orphaned, container: { id: 'c' } }), [
+    'rolled-back',
+    'lost',
+    '',
+  ]);
+});
+
 test('cut short: a neighbour that runs, waits for the database or is broken itself excuses no crash', (t) => {
   for (const other of [app('cache:1'), app('web:1', { after: 'db:healthy' }), app('web:bad')]) {
     const sim = importing([db(1), other], 4_000);
