@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Digest } from '#proto/image/digest.ts';
 import type { Platform } from '#proto/image/platform.ts';
 import {
@@ -45,7 +45,14 @@ import { type LookupOpts, Resolver } from './resolver.ts';
 import { type Declared, DeclaredVolumes, declaredIn } from './transfer/declared-volumes.ts';
 import { DOWNLOADS_MAX, Fetcher, type FetchOpts } from './transfer/fetcher.ts';
 import { once, SingleFlight } from './transfer/single-flight.ts';
-import { type ContentSource, clusterFirstSource, firstAvailable, sourceOfBlobs } from './transfer/source.ts';
+import {
+  type ContentSource,
+  clusterFirstSource,
+  firstAvailable,
+  NO_REGISTRY,
+  peersSource,
+  sourceOfBlobs,
+} from './transfer/source.ts';
 import { type Explain, StallWatch } from './transfer/stall-watch.ts';
 import { putLeased } from './write.ts';
 
@@ -78,13 +85,6 @@ interface Origin {
 }
 
 const PUBLIC_MS_MAX = 10_000;
-
-/** The origin of images that only other nodes can provide. */
-const NO_REGISTRY: ContentSource = { document: onNoNode, blob: onNoNode };
-
-function onNoNode(digest: Digest): Promise<never> {
-  return Promise.reject(new ShoalError('NOT_FOUND', `no node that is up has the content ${digest}`));
-}
 
 /** Finds and fetches images: from this node's store, from other nodes or from registries. */
 export class Images implements ImagesOfEngine {
@@ -159,7 +159,8 @@ export class Images implements ImagesOfEngine {
     if (own !== undefined) return declaredIn(own.config);
     // Nothing is stored, so no fetch lease may send other nodes here.
     const registry = this.#lazyRegistry(wanted, { auth, signal, progress: noProgress });
-    const sources = [sourceOfBlobs(this.store.blobs), this.#peersThen(NO_REGISTRY), registry];
+    const { peers } = this.#modules;
+    const sources = [sourceOfBlobs(this.store.blobs), ...(peers ? [peersSource(peers)] : []), registry];
     return await this.#declaredVolumes.of(wanted.digest, firstAvailable(sources), signal);
   }
 

@@ -41,7 +41,8 @@ test.serial('roll-out: a service on every node has its image fetched from the re
       return states.filter((state) => state.startsWith('Running')).length === cluster.nodes.length;
     });
     t.is(registry.fetched.get(registry.layer), 1);
-    t.is(registry.fetched.get(registry.digest), 1);
+    // The leader reads the image's VOLUMEs, and one node pulls.
+    t.is(registry.fetched.get(registry.digest), 2);
     await cluster.docker('m1', 'service', 'rm', 'everywhere');
   });
 });

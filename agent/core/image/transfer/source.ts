@@ -20,6 +20,13 @@ export interface ContentSource {
   readonly fallback?: ContentSource;
 }
 
+/** The origin of images that only other nodes can provide. */
+export const NO_REGISTRY: ContentSource = { document: onNoNode, blob: onNoNode };
+
+function onNoNode(digest: Digest): Promise<never> {
+  return Promise.reject(new ShoalError('NOT_FOUND', `no node that is up has the content ${digest}`));
+}
+
 /** Returns blobs of this node as a source. */
 export function sourceOfBlobs(blobs: Pick<BlobStore, 'read' | 'stream'>): ContentSource {
   return {
@@ -49,6 +56,14 @@ export function clusterFirstSource(peers: ContentPeers, origin: ContentSource): 
     ...clusterSource(recordingRead, origin),
     fallback: clusterSource(readFromOthers, origin.fallback ?? origin),
   };
+}
+
+/** Reads from other nodes without a fetch lease. One that failed would let several nodes ask the registry at once. */
+export function peersSource(peers: ContentPeers): ContentSource {
+  return clusterSource(
+    (digest, offset, opts) => peers.read(digest, offset, { ...opts, isLastResort: true }),
+    NO_REGISTRY,
+  );
 }
 
 function clusterSource(read: ContentPeers['read'], origin: ContentSource): ContentSource {
