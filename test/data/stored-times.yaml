@@ -4,6 +4,7 @@ shifted:
   - deployment.status.stageSinceMs
   - dnsName.cached.sinceMs
   - dnsName.unusedSinceMs
+  - node.firstStarts.sinceMs
   - node.reboot.sinceMs
   - node.status.sinceMs
   - restoreTest.run.sinceMs
@@ -21,6 +22,7 @@ shifted:
   - volume.data.replacement.atMs
   - volume.data.replacement.earlier.asOfMs
   - volume.data.replacement.earlier.atMs
+  - volume.firstStart.sinceMs
   - volume.losses.atMs
   - volume.losses.fromMs
   - volume.operation.progressAtMs

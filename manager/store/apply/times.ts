@@ -1,6 +1,7 @@
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { DnsName } from '#proto/types/dns.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
+import type { FirstStart } from '#proto/types/volumes/first-start.ts';
 import type { Replacement, Rewind, Volume, VolumeOperation, WriteLoss } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
 import type { Writer } from './writer.ts';
@@ -76,16 +77,22 @@ function shiftedService(service: Service, shift: Shift): Service {
 }
 
 function shiftedNode(node: Node, shift: Shift, withReboot: boolean): Node {
-  const { status } = node;
+  const { status, firstStarts } = node;
   const reboot = withReboot ? node.reboot : undefined;
   // No delay counts from the time at which a node became ready.
   const sinceMs = status.state === 'ready' ? undefined : status.sinceMs;
-  if (sinceMs === undefined && reboot === undefined) return node;
+  if (sinceMs === undefined && reboot === undefined && firstStarts === undefined) return node;
   return {
     ...node,
     ...(sinceMs !== undefined && { status: { ...status, sinceMs: shift(sinceMs) } }),
     ...(reboot && { reboot: { ...reboot, sinceMs: shift(reboot.sinceMs) } }),
+    ...(firstStarts && { firstStarts: firstStarts.map((start) => shiftedStart(start, shift)) }),
   };
+}
+
+/** Only a later deployment can accept the data of a start that was cut short. */
+function shiftedStart<Start extends FirstStart>(start: Start, shift: Shift): Start {
+  return start.sinceMs === undefined ? start : { ...start, sinceMs: shift(start.sinceMs) };
 }
 
 /** Shifts the times of operations. The times of backups and of their schedule refer to the wall clock, so they stay. */
@@ -95,12 +102,13 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
     startedAtMs: shift(outcome.startedAtMs),
     endedAtMs: shift(outcome.endedAtMs),
   }));
-  const { operation, standby, data, losses } = volume;
+  const { operation, standby, data, losses, firstStart } = volume;
   const copy = standby && { standby: { ...standby, atMs: shift(standby.atMs) } };
   return {
     ...volume,
     outcomes,
     ...copy,
+    ...(firstStart && { firstStart: shiftedStart(firstStart, shift) }),
     ...(losses && { losses: losses.map((loss) => shiftedLoss(loss, shift)) }),
     ...(data?.replacement && { data: { ...data, replacement: shiftedReplacement(data.replacement, shift) } }),
     ...(operation && { operation: shiftedOperation(operation, shift) }),
