@@ -43,7 +43,8 @@ function planDown(view: StoreView, node: Node, nowMs: number): Plan {
     return joinPlans([{ changes }, waitUntil(overMs)]);
   }
   const isGivenUp = (task: Task): boolean =>
-    !mayContinue(view, task) || !(task.status.hasWrittenFiles || boundVolumesOf(view, task).some(({ data }) => data?.nodeId === node.id));
+    !mayContinue(view, task) ||
+    !(task.status.hasWrittenFiles || boundVolumesOf(view, task).some(({ data }) => data?.nodeId === node.id));
   const lost = tasks
     .filter(isGivenUp)
     .map((task) => orphan(task, nowMs, 'Task belonged to a node that has been down for 24 hours'));

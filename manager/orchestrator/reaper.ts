@@ -1,4 +1,3 @@
-import { holderOf, inheritanceOf, mayInherit } from './inheritance.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network, Service, Task } from '#proto/types/objects.ts';
@@ -10,6 +9,7 @@ import type { StoreView } from '../store/view.ts';
 import type { Controller, Scope } from './controller.ts';
 import { isStillJoined } from './dependencies/lost-hosts.ts';
 import { servicesInScope, stateOf } from './in-scope.ts';
+import { holderOf, inheritanceOf, mayInherit } from './inheritance.ts';
 import { hasTasksOn } from './network-tasks.ts';
 import { rejectionsOf } from './rejections.ts';
 import { isFailure } from './rollout/judge.ts';

@@ -1,4 +1,3 @@
-import { inheritedFilesPinOf } from './inherited-pins.ts';
 import { assert } from '#proto/base/assert.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -12,6 +11,7 @@ import type { StoreView } from '../store/view.ts';
 import type { Controller, Plan } from './controller.ts';
 import { withJoins } from './dependencies/join-pins.ts';
 import { wantedHostOf } from './dependencies/joins.ts';
+import { inheritedFilesPinOf } from './inherited-pins.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from './plans.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 import { nextGeneration } from './volumes/operations/operation.ts';
@@ -55,7 +55,10 @@ function applyPins(
   const [free, pins] = [[] as Task[], new Map<TaskId, Pin>()];
   const held: { task: Task; reason: string }[] = [];
   for (const task of pending) {
-    const pin = withJoins(view, task, pinOf(view, task)) ?? groupPinOf(view, task) ?? inheritedFilesPinOf(view, task, nowMs);
+    const pin =
+      withJoins(view, task, pinOf(view, task)) ??
+      groupPinOf(view, task) ??
+      inheritedFilesPinOf(view, task, nowMs);
     if (typeof pin === 'string') held.push({ task, reason: pin });
     else free.push(task);
     if (typeof pin === 'object') pins.set(task.id, pin);

@@ -14,7 +14,9 @@ export function effectiveOriginOf({ origin }: SecretOrConfigReference): FileOrig
 
 /** Returns the paths of the project's files that the tasks of a spec may change. */
 export function writableFilesOf({ task }: Pick<ServiceSpec, 'task'>): string[] {
-  return (task.container.configs ?? []).flatMap(({ origin, target }) => (origin?.writable && target?.name) || []);
+  return (task.container.configs ?? []).flatMap(
+    ({ origin, target }) => (origin?.writable && target?.name) || [],
+  );
 }
 
 /** `before` is the stored reference with the same target. */

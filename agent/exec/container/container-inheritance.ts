@@ -40,9 +40,11 @@ export class ContainerInheritance {
     const [before] = this.#modules.containers.withLabel(TASK_LABEL, taskId);
     if (before === undefined) this.#leftOn = writtenFilesOn;
     else
-      await this.#modules.inheritance.pass(before.id, id, { layer: isRestart, volumePaths }).catch((cause: unknown) => {
-        throw new Error(`cannot take over the files of ${before.name}: ${messageOf(cause)}`, { cause });
-      });
+      await this.#modules.inheritance
+        .pass(before.id, id, { layer: isRestart, volumePaths })
+        .catch((cause: unknown) => {
+          throw new Error(`cannot take over the files of ${before.name}: ${messageOf(cause)}`, { cause });
+        });
   }
 
   /** Calls `changed` at the first write to a bound file. Rejects when the signal aborts. */

@@ -154,6 +154,7 @@ a loopback address is refused. Services of the same network need no published po
 - A failed deployment rolls changed services back, and removes new ones, except those that write to a volume.
   [Other exceptions](../reference/first-starts.md#failed-deployments) protect data, too.
 - A service's [role](../concepts/lifecycle.md#roles) decides its update order, and whether it is restarted without \`restart\`.
+  A service that is done with exit code 0 runs again only when it changes.
 - An unhealthy task is replaced, [after 5 minutes](../reference/first-starts.md#unhealthy-tasks) if it writes to a volume, and never in its
   [first start](../reference/first-starts.md#first-starts).
 - An image's \`VOLUME\` and an anonymous volume [outlive updates](../guides/updates.md#anonymous-volumes).

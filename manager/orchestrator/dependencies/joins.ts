@@ -83,7 +83,7 @@ export function hasLateJoiner(view: StoreView, host: Service): boolean {
 }
 
 /** Returns the services that join this one's tasks only once they are healthy. A job serves no port, so it does not count. */
-export function lateJoinersOf(view: StoreView, host: Service): Service[] {
+function lateJoinersOf(view: StoreView, host: Service): Service[] {
   return directJoinersOf(view, host.id).filter(
     ({ spec }) => !isJob(spec.mode) && needsHealth(settingsOf(spec), host),
   );

@@ -28,7 +28,7 @@ test.serial('dns: the records at a name server and the address hook follow the i
       'service create -d --name web --replicas 0 --label shoal.http.host=shop.test --label shoal.http.port=80 web:1',
     );
     await shoal(
-      'service create -d --name hook --replicas 0 --entrypoint /dns/hook --mount',
+      'service create -d --name hook --replicas 0 --label shoal.host-folder.follow=false --entrypoint /dns/hook --mount',
       `type=bind,src=${folder},dst=/dns`,
       'web:1',
     );

@@ -66,7 +66,7 @@ export const NAMED_BY_REFERENCE: Readonly<Record<string, Rule>> = {
     );
   },
 
-  'Its changes are not shared, and end with the task': ({ kind, subject }, service) =>
+  'but are not shared or backed up': ({ kind, subject }, service) =>
     kind === 'file' && projectPathOf(service, subject) === 'app.conf',
 
   "the container's user becomes the owner": ({ kind, subject, found }, service) =>

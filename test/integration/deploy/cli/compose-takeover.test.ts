@@ -80,7 +80,12 @@ function effectsOf(specs: readonly NamedJson[], networkNames: ReadonlyMap<string
       .replace(/"(Secret|Config)ID":"\w+",/g, '')
       .replace(/"(Secret|Config)Name":("[^"]+")/g, '"$1ID":$2');
     const { update, rollback, ...spec } = normalSpecOf(decodeBody(serviceSpec, JSON.parse(text)));
-    const labels = { ...spec.labels, 'shoal.names': '', 'shoal.health.replace-after': '' };
+    const labels = {
+      ...spec.labels,
+      'shoal.names': '',
+      'shoal.volume.shared': '',
+      'shoal.health.replace-after': '',
+    };
     return { ...spec, labels, update: { ...update, order: '' }, rollback: { ...rollback, order: '' } };
   });
 }

@@ -112,9 +112,6 @@ for (const failureAction of ['pause', 'rollback'] as const) {
     });
 }
 
-
-
-
 test('after a failure, a finished job is not shown as running, nor a first start as done', (t) => {
   const sim = new Stack();
   sim.deploy([
@@ -138,7 +135,6 @@ test('drain: a database moves only when the migration that uses it has ended', (
   sim.advance(10_000);
   t.not(sim.task('db').nodeId, nodeId);
 });
-
 
 function stopAll(sim: Stack, ...names: string[]): void {
   sim.commit(names.map((name) => ({ kind: 'setStopped', serviceId: sim.idOf(name), on: true })));
@@ -197,4 +193,3 @@ for (const [until, release] of Object.entries<(sim: Stack) => unknown>({
       sim.advance(MINUTE_MS);
       t.deepEqual([sim.status().result, sim.images(), sim.task('web').id], ['succeeded', 'db:1 web:1', id]);
     });
-
