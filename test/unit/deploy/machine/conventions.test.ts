@@ -8,9 +8,9 @@ const sources = readFiles('deploy/cli/*.ts', 'deploy/machine/*.ts');
 const pathsOf = (some: readonly CommandCode[]): string[] => some.map(({ path }) => path);
 const filesWith = (pattern: RegExp): string[] =>
   sources.filter(({ text }) => pattern.test(text)).map(({ path }) => path.replace('deploy/', ''));
-/** A command named plan is the dry run of one that asks, and shares its code. */
+/** A command named plan is the dry run of one that asks, and shares its code. `run` asks only about dangers, which --yes does not accept. */
 const asks = ({ path, reached }: CommandCode): boolean =>
-  !path.endsWith(' plan') && reached.has('cli/confirm.ts#confirm');
+  !path.endsWith(' plan') && path !== 'run' && reached.has('cli/confirm.ts#confirm');
 
 test('conventions: the walk reaches every file that asks, lists or waits', (t) => {
   const files = new Set(
