@@ -9,6 +9,7 @@ import { findByNames } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { arePeers } from '../../orchestrator/dependencies/peers.ts';
 import { lostRunOf } from '../../orchestrator/due-jobs/due.ts';
+import { cutStartsOf } from '../../orchestrator/first-starts/records.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../../orchestrator/jobs.ts';
 import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
@@ -69,9 +70,15 @@ export class Members {
       !readiness?.isUp &&
       !(state && needsStopped(state)) &&
       (isIdle || (readiness?.ready === 0 && spec.restores === undefined && !(state && lacksRoom(state))));
-    // What a failed deployment has left running has yet to be judged, so that the stack gets a good deployment.
+    // What a failed deployment has left running has yet to be judged, so that the stack gets a good deployment. So has what
+    // runs on the data of a first start that was cut short.
     const isUnjudged = ({ state, readiness }: Member): boolean =>
-      spec.restores === undefined && Boolean(state && readiness?.isUp && keeperOf(view, state.service));
+      spec.restores === undefined &&
+      Boolean(
+        state &&
+          readiness?.isUp &&
+          (keeperOf(view, state.service) || cutStartsOf(view, state.service.spec).length > 0),
+      );
     this.#unwritten = changing.union(new Set(open.filter((member) => isDown(member) || isUnjudged(member))));
   }
 

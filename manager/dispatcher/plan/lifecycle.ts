@@ -13,7 +13,7 @@ import {
   networkHostOf,
 } from '../../orchestrator/dependencies/joins.ts';
 import { isSamePort } from '../../orchestrator/endpoints.ts';
-import { isFilling } from '../../orchestrator/first-starts/records.ts';
+import { mayBeFilling } from '../../orchestrator/first-starts/records.ts';
 import {
   hasComposeLifecycle,
   isFirstWithData,
@@ -56,7 +56,7 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   return {
     lifecycle: {
       ...(unhealthyMsMax !== false && { unhealthyMsMax }),
-      ...((starts ? isFirstWithData(view, task) : isFilling(view, task)) && { isFirstStart: true }),
+      ...((starts ? isFirstWithData(view, task) : mayBeFilling(view, task)) && { isFirstStart: true }),
       ...(requiredPorts.length > 0 && { requiredPorts }),
       ...((runsOnce || isNotRestarted) && { runsOnce: true }),
       ...(isNotRestarted && { isNotRestarted }),

@@ -8,11 +8,11 @@ import type { StoreView } from '../../store/view.ts';
 import type { Controller, Scope } from '../controller.ts';
 import { servicesInScope } from '../in-scope.ts';
 import { mayAdoptData } from '../inheritance.ts';
-import { isFirstAt, keepsData } from '../lifecycle.ts';
+import { hasHealthCheck, isFirstAt, keepsData } from '../lifecycle.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
 import { servicesOfStack, stackOf } from '../stacks.ts';
 import { isOnNode } from '../volumes/bindings.ts';
-import { cutBy, finishedAtMs } from './judge.ts';
+import { cutBy, finishedAtMs, hasOpenedPort, listens } from './judge.ts';
 import {
   concerns,
   cutStartsOf,
@@ -104,6 +104,8 @@ interface Next {
 
 function nextOf(view: StoreView, { place, tasks }: Use, nowMs: number): Next {
   const stored = storedAt(view, place) ?? newStartOf(view, place, tasks);
+  if (stored?.state === 'finished' && stored.wasEmpty)
+    return { start: reviewed(view, stored, { place, tasks }, nowMs) };
   if (stored?.state !== 'begun') return { start: stored };
   const listed = stored.taskIds.flatMap((id) => view.tasks.get(id) ?? []);
   let { wasEmpty } = stored;
@@ -123,11 +125,30 @@ function nextOf(view: StoreView, { place, tasks }: Use, nowMs: number): Next {
   const [first] = waiting.length > 0 ? waiting : open;
   const named = first && namesOf(first.owner);
   const taskIds = open.slice(0, TASKS_MAX).map(({ task }) => task.id);
-  if (open.length > 0 && waiting.length === 0) return { start: { state: 'finished', taskIds, ...named } };
+  if (open.length > 0 && waiting.length === 0) {
+    const isUnproven =
+      wasEmpty && open.some(({ task, owner }) => !listens(task) && !hasHealthCheck(owner.spec));
+    return { start: { state: 'finished', taskIds, ...named, ...(isUnproven && { wasEmpty }) } };
+  }
   return {
     start: { state: 'begun', taskIds, ...named, ...(wasEmpty && { wasEmpty }) },
     dueAtMs: waiting.reduce((ms, { atMs }) => Math.min(ms, atMs), Number.POSITIVE_INFINITY),
   };
+}
+
+/**
+ * Without a health check, a deployment can end during an import. If the task is then cut short, and its successor opens a port that
+ * the task never had, the first start had not finished after all. A worker opens none.
+ */
+function reviewed(view: StoreView, stored: FirstStart, { place, tasks }: Use, nowMs: number): FirstStart {
+  const { wasEmpty: _, ...settled } = stored;
+  const [task] = stored.taskIds.flatMap((id) => view.tasks.get(id) ?? []);
+  const owner = task && view.services.get(task.serviceId);
+  if (task === undefined || owner === undefined || hasOpenedPort(task)) return settled;
+  if (!isTerminal(task.status.state) || !tasks.some(listens)) return stored;
+  const isSameProgram = tasks.some((each) => listens(each) && each.specVersion === task.specVersion);
+  const cut = isSameProgram && writesAt(view, task, place).hasWritten && cutBy(view, owner, task, nowMs);
+  return cut ? { state: cut, taskIds: [task.id], ...namesOf(owner), sinceMs: task.createdAtMs } : settled;
 }
 
 /** Whether a deployment under way accepts the data of a first start that was cut short. Its own tasks must finish theirs. */

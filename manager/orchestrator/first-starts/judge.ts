@@ -24,9 +24,12 @@ const EXIT_MS = 2_000;
 const SIGNAL_CODES = { min: 129, max: 192 };
 
 /** Whether a running task has opened a port. A task with routes counts as running only then. */
-export function listens({ status }: Task): boolean {
-  const hasPort = Boolean(status.hasListened || status.openPorts?.length || status.imagePorts);
-  return status.state === TaskState.Running && hasPort;
+export function listens(task: Task): boolean {
+  return task.status.state === TaskState.Running && hasOpenedPort(task);
+}
+
+export function hasOpenedPort({ status }: Task): boolean {
+  return Boolean(status.hasListened || status.openPorts?.length || status.imagePorts);
 }
 
 /**

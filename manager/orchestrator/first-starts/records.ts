@@ -101,6 +101,14 @@ export function isFilling(view: StoreView, task: Task): boolean {
   });
 }
 
+/** Like `isFilling`, also while nothing has proved that the first start has finished. */
+export function mayBeFilling(view: StoreView, task: Task): boolean {
+  return placesOf(view, task).some((place) => {
+    const start = firstStartAt(view, place);
+    return (start?.state === 'begun' || start?.wasEmpty) && start.taskIds.includes(task.id);
+  });
+}
+
 /** Returns the first starts that were cut short, of the data to which the tasks of a spec would write. */
 export function cutStartsOf(view: StoreView, spec: ServiceSpec): CutStart[] {
   const written = (spec.task.container.mounts ?? []).flatMap((mount) => writtenNameOf(mount) ?? []);

@@ -20,7 +20,7 @@ export interface FirstStart {
   readonly stack?: string;
   /** When the task that was cut short was created. */
   readonly sinceMs?: number;
-  /** The data began without files, so all that it has comes from the first start. */
+  /** The data began without files, so all that it has comes from the first start. A finished one keeps this until its task listens. */
   readonly wasEmpty?: boolean;
 }
 

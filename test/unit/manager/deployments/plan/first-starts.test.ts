@@ -225,3 +225,22 @@ for (const [kind, parts, state] of [
     t.regex(sim.status().failure?.message ?? '', /^task shop_seed.1 ran out of memory/);
     t.is(sim.deploy([app('web:1', { replicas: 2 }), app('seed:1', parts)]), 'succeeded');
   });
+
+for (const [first, next, state] of [
+  [false, true, 'killed'],
+  [true, true, 'finished'],
+  [false, false, 'finished'],
+] as const)
+  test(`no health check: a kill after the deployment leaves the start ${state} if the tasks listen: ${first}, ${next}`, (t) => {
+    const sim = running(db(1));
+    if (first) sim.report(sim.task('db'), { state: TaskState.Running, hasListened: true });
+    sim.settle();
+    t.is(sim.rulesOf('db')?.isFirstStart, first ? undefined : true, 'its node reports the writes');
+    end(sim, { ...exit(137), ...FILLED });
+    sim.advance(MINUTE_MS);
+    if (next) sim.report(sim.task('db'), { state: TaskState.Running, hasListened: true });
+    sim.settle();
+    t.deepEqual([stateOf(sim), problemsOf(sim).length], [state, state === 'killed' ? 1 : 0]);
+    t.is(sim.deploy([db(1)]) === 'succeeded', state === 'finished');
+    t.deepEqual([deployKeeping(sim, db(1)), stateOf(sim)], ['succeeded', 'finished']);
+  });
