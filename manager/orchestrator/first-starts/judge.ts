@@ -10,7 +10,7 @@ import { hasHealthCheck } from '../lifecycle.ts';
 import { isMeantToEnd } from '../rollout/done.ts';
 import { readinessOf } from '../rollout/readiness.ts';
 import { hasSucceeded, isRunning, isStarting } from '../slots.ts';
-import { servicesOfStack, stackOf } from '../stacks.ts';
+import { stackOf } from '../stacks.ts';
 import { withPrerequisites } from '../steps.ts';
 import { isFilling } from './records.ts';
 
@@ -18,8 +18,6 @@ import { isFilling } from './records.ts';
 
 /** A new database without a health check counts as running at once, but takes about this long to create its files. */
 export const FIRST_START_MS = 30_000;
-/** A program needs some time to exit after a refused connection. */
-const EXIT_MS = 2_000;
 /** If a signal ends a process, its exit code is 128 plus the signal's number. */
 const SIGNAL_CODES = { min: 129, max: 192 };
 
@@ -70,28 +68,14 @@ export function cutBy(view: StoreView, service: Service, task: Task, nowMs: numb
   return awaitsOther(view, service, nowMs) ? undefined : 'crashed';
 }
 
-/** Whether a service may need another one of its stack that does not answer yet. Many applications exit until their database does. */
+/** Whether a dependency of a service may not answer yet. Many applications exit until their database does. */
 function awaitsOther(view: StoreView, service: Service, nowMs: number): boolean {
-  const named = withPrerequisites(view, [service]);
-  return servicesOfStack(view, stackOf(service) ?? '')
-    .filter(
-      (other) =>
-        !withPrerequisites(view, [other])
-          .values()
-          .some(({ id }) => id === service.id),
-    )
-    .some((other) => {
-      const state = stateOf(view, other);
-      // Two broken services must not excuse each other.
-      const isBroken = state.tasks.some((task) => task.state === TaskState.Failed);
-      if (!readinessOf(state).isUp) return named.has(other) || !isBroken;
-      if (isJob(other.spec.mode)) return false;
-      const answersAtMs = (task: Task): number => {
-        const isSlow = named.has(other) || (isFilling(view, task) && !hasHealthCheck(other.spec));
-        return (runningSinceMs(task) ?? 0) + (isSlow ? FIRST_START_MS : EXIT_MS);
-      };
-      return state.slots.some(({ tasks }) =>
-        tasks.some((task) => isRunning(task) && answersAtMs(task) > nowMs),
-      );
-    });
+  const others = [...withPrerequisites(view, [service])].filter(({ id }) => id !== service.id);
+  return others.some((other) => {
+    const state = stateOf(view, other);
+    if (!readinessOf(state).isUp) return true;
+    const isNew = (task: Task): boolean =>
+      isRunning(task) && (runningSinceMs(task) ?? 0) + FIRST_START_MS > nowMs;
+    return !isJob(other.spec.mode) && state.slots.some(({ tasks }) => tasks.some(isNew));
+  });
 }

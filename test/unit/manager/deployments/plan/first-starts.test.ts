@@ -144,26 +144,30 @@ test('cut short: by a server that restarts while the managers take it for down, 
   ]);
 });
 
-test('cut short: a neighbour that runs, waits for the database or is broken itself excuses no crash', (t) => {
-  for (const other of [app('cache:1'), app('web:1', { after: 'db:healthy' }), app('web:bad')]) {
+test('cut short: a neighbour that is no dependency excuses no crash', (t) => {
+  for (const other of [
+    app('cache:1'),
+    app('web:1', { after: 'db:healthy' }),
+    app('web:bad'),
+    app('slow:stuck'),
+  ]) {
     const sim = importing([db(1), other], 4_000);
     end(sim, { ...exit(1), ...FILLED });
     t.deepEqual([sim.finish(), stateOf(sim)], ['rolled-back', 'crashed']);
   }
 });
 
-for (const [what, parts] of Object.entries({ names: { after: 'db' }, 'does not name': {} }))
-  test(`not cut short: an application crashes until the database that it ${what} is up, but must not be killed`, (t) => {
-    const resultAfter = (code: number) => {
-      const sim = importing([db(1), app('web:1', { volume: 'uploads', ...parts })]);
-      end(sim, { ...exit(1), ...FILLED }, 'web');
-      sim.advance(6_000);
-      end(sim, { ...exit(code), writes: [{ target: '/data', wasEmpty: false }] }, 'web');
-      sim.actsAs.clear();
-      return sim.finish();
-    };
-    t.deepEqual([1, 137].map(resultAfter), ['succeeded', 'rolled-back']);
-  });
+test('not cut short: an application crashes until its database is up, but must not be killed', (t) => {
+  const resultAfter = (code: number) => {
+    const sim = importing([db(1), app('web:1', { volume: 'uploads', after: 'db' })]);
+    end(sim, { ...exit(1), ...FILLED }, 'web');
+    sim.advance(6_000);
+    end(sim, { ...exit(code), writes: [{ target: '/data', wasEmpty: false }] }, 'web');
+    sim.actsAs.clear();
+    return sim.finish();
+  };
+  t.deepEqual([1, 137].map(resultAfter), ['succeeded', 'rolled-back']);
+});
 
 test('not cut short: a task that has written nothing', (t) => {
   const sim = importing();
