@@ -8,6 +8,8 @@ import {
   type ServiceSpec,
   secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
+import { isActive } from '#scheduler/slots.ts';
+import { isStep } from '../orchestrator/roles.ts';
 import {
   answersToName,
   asOtherVersion,
@@ -40,7 +42,7 @@ export interface Rotation {
 }
 
 /**
- * Plans a new version of a secret or config. Jobs without a schedule keep the old version, because an update would run them
+ * Plans a new version of a secret or config. Steps keep the old version if an update would run them
  * again. Throws CONFLICT during a deployment of its stack, which would put the old version back when it ends.
  */
 export function planRotation(
@@ -52,8 +54,7 @@ export function planRotation(
   refuseDuringDeployment(view, kind, object);
   const isReplaced = (reference: SecretOrConfigReference): boolean => refersTo(view, kind, reference, object);
   const services = [...view.services.all()].filter(
-    ({ spec, pendingDelete }) =>
-      !pendingDelete && (!isJob(spec.mode) || isScheduled(spec)) && uses(spec, isReplaced),
+    (service) => !service.pendingDelete && uses(service.spec, isReplaced) && !wouldRunAgain(view, service),
   );
   const isTaken = (name: string): boolean => view[`${kind}s`].byName(name) !== undefined;
   // If this rotation fails, one that it has interrupted is undone with it.
@@ -84,6 +85,11 @@ export function planRotation(
       ),
     ],
   };
+}
+
+function wouldRunAgain({ tasks }: StoreView, service: Service): boolean {
+  if (isJob(service.spec.mode)) return !isScheduled(service.spec);
+  return isStep(service) && !service.asleep && !tasks.byService(service.id).some(isActive);
 }
 
 function refuseDuringDeployment(view: StoreView, kind: SecretOrConfigKind, object: SecretOrConfig): void {

@@ -86,3 +86,13 @@ test('a start-first service keeps its task through a rotation that is undone', (
   sim.rotate('bad');
   t.is(sim.used, 'good good good');
 });
+
+test('a step that has ended runs neither in a rotation nor in its undoing', (t) => {
+  const sim = new Keys();
+  sim.actsAs.set('seed:1', 'ends');
+  const seed = reader('seed', { labels: { 'shoal.by-role': 'restart' } });
+  sim.deploy([reader('api', { replicas: 2 }), reader('web'), seed]);
+  sim.advance(MINUTE_MS);
+  for (const value of ['bad', 'new']) sim.rotate(value);
+  t.deepEqual([sim.used, sim.tasksOf('seed').length], ['new new new', 1]);
+});
