@@ -170,7 +170,6 @@ export class Services {
     expectVersion(service, version);
     this.#check(named, service.id);
     refuseSecondWriter(service, named);
-    if (isScaledOnly(service.spec, named)) refuseLostWrites(store.view(), service, named);
     const { spec, warnings } = await this.#prepared(service.id, service, named, by);
     let ofWrite: Warnings = [];
     await this.#write(spec, service, async (expects) => {
@@ -242,8 +241,10 @@ export class Services {
     const { task, warnings } = await this.#pinned(before, named, by);
     const spec = { ...named, task };
     // Scaling may be urgent, so it waits for no node.
-    if (before && isScaledOnly(before.spec, spec) && hasSeveralTasks(before.spec) === hasSeveralTasks(spec))
+    if (before && isScaledOnly(before.spec, spec) && hasSeveralTasks(before.spec) === hasSeveralTasks(spec)) {
+      refuseLostWrites(this.#modules.store.view(), before, spec);
       return { spec, warnings };
+    }
     const authorise = (): void =>
       this.#modules.checkCaller?.([{ kind: 'putService', service: { id, spec } }]);
     const opts = { ...by, authorise, readsImages: this.#opts.pinImages };

@@ -1,3 +1,4 @@
+import { TO_PROJECT, writtenFilesText } from '#proto/types/file-origins.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -12,8 +13,6 @@ import { isGone, nodeNameOf } from './slots.ts';
 import { differenceOf } from './task-difference.ts';
 
 /* Keeps a pending task on the node that has its predecessor's files. */
-
-const TO_PROJECT = 'copy the files into the project with "shoal cp", and deploy';
 
 /** Returns the pin of a task that has `other` for its volumes and bind mounts, or why it must wait. */
 export function withInheritedData(
@@ -66,9 +65,8 @@ export function writtenFileWarnings(view: StoreView, nodeId: NodeId): string[] {
   const lines = view.tasks
     .byNode(nodeId)
     .filter((task) => task.slot > 0 && isActive(task) && task.status.hasWrittenFiles)
-    .map(
-      ({ serviceId }) =>
-        `service ${view.services.get(serviceId)?.spec.name} cannot leave ${nodeNameOf(view.nodes, nodeId)}, because it has changed bound files there: ${TO_PROJECT}`,
+    .map(({ serviceId }) =>
+      writtenFilesText(view.services.get(serviceId)?.spec.name, nodeNameOf(view.nodes, nodeId)),
     );
   return [...new Set(lines)];
 }

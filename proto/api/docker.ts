@@ -143,6 +143,8 @@ export interface TaskJson extends Meta {
     };
     readonly PortStatus: Json;
   };
+  /** Only in Shoal: the task has changed a bound file of its project, which keeps its replica on the node. */
+  readonly HasWrittenFiles?: true;
   readonly JobIteration?: { readonly Index: number };
   readonly NetworksAttachments?: readonly {
     readonly Network: { readonly ID: string };

@@ -19,6 +19,12 @@ export function writableFilesOf({ task }: Pick<ServiceSpec, 'task'>): string[] {
   );
 }
 
+export const TO_PROJECT = 'copy the files into the project with "shoal cp", and deploy';
+
+export function writtenFilesText(service: string | undefined, node: string): string {
+  return `service ${service} cannot leave ${node}, because it has changed bound files there: ${TO_PROJECT}`;
+}
+
 /** `before` is the stored reference with the same target. */
 type OriginChoice = (
   reference: SecretOrConfigReference,

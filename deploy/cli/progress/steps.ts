@@ -10,7 +10,7 @@ interface Step extends TaskExplanation {
   readonly serviceId: string;
 }
 
-/** Waits for the jobs and steps that the managers let finish on a drained node, for a limited time. */
+/** Waits for the jobs and steps that the managers let finish on a drained node. */
 export async function followSteps(given: Transport, nodeId: string): Promise<void> {
   const client = patient(given);
   const listTasks = () => callApi(client, 'GET /tasks', { query: { filters: { node: [nodeId] } } });

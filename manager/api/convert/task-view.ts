@@ -29,6 +29,7 @@ export function taskView(view: StoreView, task: Task): TaskJson {
     Status: statusView(task.status, shownErrorOf(view, task)),
     DesiredState: taskStateName(task.desired),
     ...(attachments.length > 0 && { NetworksAttachments: attachments }),
+    ...(task.status.hasWrittenFiles && { HasWrittenFiles: true }),
     Volumes: null,
   };
 }

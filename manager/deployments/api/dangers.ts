@@ -7,6 +7,7 @@ import type { Service } from '#proto/types/objects.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { dangerAt } from '../../control/acceptance.ts';
 import { pendingSpecsOf } from '../../control/pending-deployments.ts';
+import { lostWrites } from '../../control/preparation/container-data.ts';
 import { foreignWriters, lostMounts } from '../../control/preparation/data-dangers.ts';
 import { volumeMountsOf } from '../../control/preparation/mounts.ts';
 import { hiddenFolders, leftFolders } from '../../control/preparation/places/lines.ts';
@@ -20,7 +21,7 @@ import type { StoreView } from '../../store/view.ts';
 import { imageBeforeMove } from '../control/images.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { isPublishedBy } from '../plan/conflicts.ts';
-import { abandonsData, revivedData } from './data-dangers.ts';
+import { abandonsData, joiningReplicas, revivedData } from './data-dangers.ts';
 import type { Outline, ServiceWrite } from './outline.ts';
 
 /** A range of ports can have thousands. */
@@ -65,6 +66,7 @@ function dangersOfWrite(
     ...stop('data-left', 'volumes', hiddenFolders(view, before?.spec, spec)),
     ...stop('old-data', 'volumes', restores === undefined ? [] : revivedData(view, stack, spec)),
     ...stop('second-writer', 'volumes', foreignWriters(view, stack, spec)),
+    ...stop('second-writer', 'deploy.replicas', joiningReplicas(view, stack, spec, restores !== undefined)),
     ...stop('database-port', 'ports', openedDatabasePorts(before?.spec, spec)),
   ];
   if (before === undefined) return ofAny;
@@ -72,6 +74,7 @@ function dangersOfWrite(
   return [
     ...ofAny,
     ...lostMounts(view, stack, before.spec, spec),
+    ...stop('data-left', 'volumes', restores === undefined ? [] : lostWrites(view, before, spec)),
     ...stop('data-left', 'volumes', leftFolders(view, before.spec, spec)),
     ...stop('second-writer', 'deploy.replicas', [secondWriterText(before, spec) ?? []].flat()),
     ...warn('deploy.placement.constraints', lostConstraints(before.spec, spec)),

@@ -1,4 +1,4 @@
-import { dataMountsOf } from '#proto/types/dangers.ts';
+import { dataMountsOf, exclusiveDataOf, replicasMaxOf } from '#proto/types/dangers.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { lostWrites } from '../../control/preparation/container-data.ts';
 import { mountName, newDataOf } from '../../control/preparation/mounts.ts';
@@ -27,6 +27,27 @@ export function abandonsData(view: StoreView, outline: Outline, spec: ServiceSpe
   const service = view.services.byName(spec.name);
   if (service !== undefined && lostWrites(view, service).length > 0) return true;
   return sourcesOf(spec).some((source) => !written.has(source));
+}
+
+/**
+ * Describes the danger if several replicas begin to write to data that exists, and that the stack does not use now. It had one
+ * writer if one task has made its first start. A rollback brings today's replicas to it.
+ */
+export function joiningReplicas(
+  view: StoreView,
+  stack: string,
+  spec: ServiceSpec,
+  isRollback: boolean,
+): string[] {
+  const replicas = replicasMaxOf(spec);
+  const hadOneWriter = (source: string): boolean =>
+    isRollback || view.volumes.get(source)?.firstStart?.taskIds.length === 1;
+  return (replicas < 2 ? [] : newDataOf(view, stack, spec))
+    .filter(({ source = '' }) => exclusiveDataOf(spec).includes(source) && hadOneWriter(source))
+    .map(
+      (mount) =>
+        `${replicas} replicas would write to ${mountName(mount)}. That suits uploaded files, but corrupts a database`,
+    );
 }
 
 /** Describes what a rollback revives: data that the stack has stopped using, such as a database from before a major upgrade. */

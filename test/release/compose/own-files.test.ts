@@ -87,7 +87,14 @@ test.serial('writes to a bound file outlive a crash and updates, and no change d
     t.regex(out + err, /both a task and the project have changed \/users/);
     t.is(await stack.run('xargs </users'), 'admin alice');
     t.regex((await stack.deploy({ volumes: ['./users:/users:ro'] })).err, /--accept data-left:app/);
-    t.regex((await cluster.tryShoal('m1', ['scale', 'bound_app=0'])).err, /has changed the bound file/);
+    for (const between of [['status'], ['scale', 'bound_app=1']]) {
+      await cluster.tryShoal('m1', between);
+      t.regex((await cluster.tryShoal('m1', ['scale', 'bound_app=0'])).err, /has changed the bound file/);
+    }
+    const [node = ''] = await cluster.lines('m1', 'service', 'ps', '--format', '{{.Node}}', 'bound_app');
+    const drain = await cluster.tryShoal('m1', ['node', 'drain', node]);
+    await cluster.tryShoal('m1', ['node', 'activate', node]);
+    t.regex(`${drain.err}exit ${drain.code}`, /bound_app cannot leave .* "shoal cp".*exit 1$/s);
   }),
 );
 

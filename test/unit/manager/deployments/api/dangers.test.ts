@@ -1,8 +1,17 @@
 import test from 'ava';
 import { putFirstStarts } from '#manager/orchestrator/first-starts/records.ts';
-import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
+import type { DeploymentRequest, NamedJson, StackPlanView } from '#proto/api/stacks.ts';
 import { unacceptedOf } from '#proto/text/plans/dangers.ts';
-import { file, publishing, StackLab, secretReference, service, volume } from './stack-lab.ts';
+import { isActive } from '#scheduler/slots.ts';
+import {
+  configReference,
+  file,
+  publishing,
+  StackLab,
+  secretReference,
+  service,
+  volume,
+} from './stack-lab.ts';
 
 function writer(name: string, source = 'shop_data', more = {}, mount = {}): NamedJson {
   return service(name, { container: { Mounts: [{ ...volume(source, 'shop'), ...mount }] }, ...more });
@@ -176,4 +185,52 @@ test("dangers: Docker's clients get a second writer only with the label, also by
   t.regex(await scale(2), REFUSAL);
   t.is(await scale(2, { 'shoal.accept': 'second-writer' }), 'done');
   for (const count of [3, 0, 3]) t.is(await scale(count), 'done');
+});
+
+for (const [first, dangers] of [
+  [1, ['second-writer:db']],
+  [2, []],
+] as const)
+  test(`dangers: a new service with 2 replicas, on a volume that ${first} had written to`, async (t) => {
+    await using lab = await StackLab.open();
+    await lab.deploy({
+      Services: [
+        WEB,
+        writer('db', 'shop_data', { ...replicas(first), Labels: { 'shoal.names': 'compose' } }),
+      ],
+    });
+    await lab.deploy({ Services: [WEB] });
+    const plan = await lab.plan({ Services: [WEB, writer('db', 'shop_data', replicas(2))] });
+    t.deepEqual(unacceptedOf(plan.Dangers), dangers);
+  });
+
+async function dangersOfRollback(lab: StackLab): Promise<string[]> {
+  const { body } = await lab.api.call('POST', '/shoal/stacks/shop/rollback?dry-run=1');
+  return unacceptedOf((body as StackPlanView).Dangers);
+}
+
+test("dangers: a rollback brings today's replicas to a volume", async (t) => {
+  await using lab = await StackLab.open();
+  await lab.deploy({ Services: [DB] });
+  await lab.deploy({ Services: [service('db', { ...replicas(2) })] });
+  t.deepEqual(await dangersOfRollback(lab), ['old-data:db', 'second-writer:db']);
+});
+
+test('dangers: a rollback discards the writes to a bound file', async (t) => {
+  await using lab = await StackLab.open();
+  for (const Writable of [false, true]) {
+    const Origin = { Mode: 0o644, Writable };
+    const container = { Configs: [{ ...configReference('shop_conf'), Origin }], Env: [`W=${Writable}`] };
+    await lab.deploy({ Services: [service('app', { container })], Configs: [file('shop_conf', 'a')] });
+  }
+  t.deepEqual(await dangersOfRollback(lab), []);
+  const task = lab.view.tasks.byService(lab.view.services.byName('shop_app')!.id).find(isActive)!;
+  lab.store.write([
+    {
+      kind: 'setTaskStatus',
+      taskId: task.id,
+      status: { ...task.status, startedAtMs: 1, hasWrittenFiles: true },
+    },
+  ]);
+  t.deepEqual(await dangersOfRollback(lab), ['data-left:app']);
 });
