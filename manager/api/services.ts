@@ -31,6 +31,7 @@ import { idlenessOf } from '../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../orchestrator/explain/task-counts.ts';
 import type { StoreView } from '../store/view.ts';
 import { withoutLaterFields } from './convert/gates.ts';
+import { asSentBy } from './convert/own-placement.ts';
 import { withDroppedSettings } from './convert/own-settings.ts';
 import type { ServiceViewOpts } from './convert/service-view.ts';
 import { serviceView } from './convert/service-view.ts';
@@ -204,7 +205,7 @@ const KEYS = ['id', 'label', 'mode', 'name', 'runtime'];
 /** API version that introduced ServiceStatus. */
 const STATUS_SINCE_MINOR = 41;
 
-async function listServices(view: StoreView, { query, version }: ApiRequest): Promise<Reply> {
+async function listServices(view: StoreView, { query, version, headers }: ApiRequest): Promise<Reply> {
   const filters = parseFilters(query, KEYS);
   const withCounts = boolQuery(query, 'status') && version.minor >= STATUS_SINCE_MINOR;
   const chosen = [...view.services.all()].filter((service) => isChosen(service, filters));
@@ -214,7 +215,8 @@ async function listServices(view: StoreView, { query, version }: ApiRequest): Pr
   let counted = 0;
   for (const service of chosen) {
     const counts = withCounts ? taskCounts(view, nodes, service) : undefined;
-    views.push(viewOf(view, service, counts ? { counts, idleness: idlenessOf(view, service, counts) } : {}));
+    const shown = asSentBy(headers['user-agent'], service);
+    views.push(viewOf(view, shown, counts ? { counts, idleness: idlenessOf(view, service, counts) } : {}));
     counted += withCounts ? view.tasks.serviceTaskCount(service.id) : 0;
     if (counted < SLICE_TASKS) continue;
     counted = 0;
@@ -236,7 +238,8 @@ function isChosen({ id, spec, pendingDelete }: Service, filters: Filters): boole
 
 function inspectService(view: StoreView, request: ApiRequest): Reply {
   const insertDefaults = boolQuery(request.query, 'insertDefaults');
-  return json(viewOf(view, findService(view, request.ref), { insertDefaults }));
+  const service = asSentBy(request.headers['user-agent'], findService(view, request.ref));
+  return json(viewOf(view, service, { insertDefaults }));
 }
 
 function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): ReturnType<typeof serviceView> {

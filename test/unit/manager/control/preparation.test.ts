@@ -242,3 +242,24 @@ test('no node is asked about a path that the caller may not mount', async (t) =>
   Object.assign(lab.api.manager, { dialer: { client } });
   t.regex(await lab.refusedService(ANN, db({ Mounts: [bind('/srv/db')] })), /^403 /);
 });
+
+test('a program reads the labels and constraints that it has sent, and sending them back replaces no task', async (t) => {
+  await using lab = await openLab();
+  const sent = db({ Mounts: [{ ...DATA, Target: '/named' }, bind('/srv/db')] }, { Labels: { team: 'a' } }, [
+    'node.labels.a != b',
+  ]);
+  await send(lab, sent);
+  const before = stored(lab).spec;
+  t.truthy(tiedNodeOf(before));
+  const headers = { 'user-agent': 'docker-sdk-python/7.1.0' };
+  const { Spec } = (await lab.api.call('GET', '/services/shop_db', undefined, headers)).body as {
+    Spec: SpecJson;
+  };
+  t.deepEqual([Spec.Labels, Spec.TaskTemplate.Placement.Constraints], [sent.Labels, ['node.labels.a != b']]);
+  await send(lab, Spec);
+  t.deepEqual(
+    [stored(lab).spec.labels, stored(lab).spec.task.placement],
+    [before.labels, before.task.placement],
+  );
+  t.is(lab.view.tasks.byService(stored(lab).id).length, 1);
+});
