@@ -73,8 +73,10 @@ class Project {
     return tasks.filter(({ Status }) => Status.State === state);
   }
 
+  /** After a restart that starts first, the old task may still be stopping. */
   async container(): Promise<string> {
-    return (await this.tasks('web'))[0]?.Status.ContainerStatus?.ContainerID ?? '';
+    const task = (await this.tasks('web')).find(({ DesiredState }) => DesiredState === 'running');
+    return task?.Status.ContainerStatus?.ContainerID ?? '';
   }
 
   /** Returns when the last task of a service reached a state. */

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import test from 'ava';
 import { loadStack } from '#deploy/cli/compose/load.ts';
 import { normalSpecOf } from '#manager/orchestrator/normal-spec.ts';
+import { isDerivedVolume } from '#manager/orchestrator/volumes/derived.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import type { NamedJson } from '#proto/api/stacks.ts';
@@ -72,7 +73,10 @@ function byName(objects: readonly NamedJson[] = []): NamedJson[] {
   return objects.toSorted((a, b) => a.Name.localeCompare(b.Name));
 }
 
-/** Returns the normal forms with names in place of ids, and without the order of updates and the rule of names, whose defaults differ. */
+/**
+ * Returns the normal forms with names in place of ids, and without the order of updates and the rule of names, whose defaults differ.
+ * The managers name anonymous volumes for both clients.
+ */
 function effectsOf(specs: readonly NamedJson[], networkNames: ReadonlyMap<string, string>): object[] {
   return byName(specs).map((json) => {
     const text = JSON.stringify(json)
@@ -86,6 +90,13 @@ function effectsOf(specs: readonly NamedJson[], networkNames: ReadonlyMap<string
       'shoal.volume.shared': '',
       'shoal.health.replace-after': '',
     };
-    return { ...spec, labels, update: { ...update, order: '' }, rollback: { ...rollback, order: '' } };
+    const mounts = spec.task.container.mounts
+      ?.map(({ source, ...mount }) => ({
+        ...mount,
+        source: isDerivedVolume(spec, { ...mount, source: source ?? '' }) ? undefined : source,
+      }))
+      .sort((a, b) => a.target.localeCompare(b.target));
+    const task = { ...spec.task, container: { ...spec.task.container, mounts } };
+    return { ...spec, task, labels, update: { ...update, order: '' }, rollback: { ...rollback, order: '' } };
   });
 }
