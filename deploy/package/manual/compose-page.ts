@@ -161,7 +161,7 @@ a loopback address is refused. Services of the same network need no published po
 - If another service depends on a service with \`service_completed_successfully\`, the dependency becomes a
   [job](../concepts/services.md#jobs). An existing service keeps its mode if you add or remove such a dependency later.
 - If you take over a stack from \`docker stack deploy\`, some tasks are replaced. This affects services with a relative bind mount, and services
-  with keys that Docker ignored, such as \`shm_size\`, \`tmpfs\` or \`container_name\`.
+  with keys that Docker ignored, such as \`shm_size\`, \`tmpfs\` or \`container_name\`. **A worker without a restart policy is no longer restarted**; the plan names it.
 
 ## Keys
 
