@@ -142,9 +142,11 @@ function nextOf(view: StoreView, { place, tasks }: Use, nowMs: number): Next {
  */
 function reviewed(view: StoreView, stored: FirstStart, { place, tasks }: Use, nowMs: number): FirstStart {
   const { wasEmpty: _, ...settled } = stored;
-  const [task] = stored.taskIds.flatMap((id) => view.tasks.get(id) ?? []);
+  const listed = stored.taskIds.flatMap((id) => view.tasks.get(id) ?? []);
+  const [task] = listed;
   const owner = task && view.services.get(task.serviceId);
-  if (task === undefined || owner === undefined || hasOpenedPort(task)) return settled;
+  // Nodes stop looking for a port once one replica has listened.
+  if (task === undefined || owner === undefined || listed.some(hasOpenedPort)) return settled;
   if (!isTerminal(task.status.state) || !tasks.some(listens)) return stored;
   const isSameProgram = tasks.some((each) => listens(each) && each.specVersion === task.specVersion);
   const cut = isSameProgram && writesAt(view, task, place).hasWritten && cutBy(view, owner, task, nowMs);

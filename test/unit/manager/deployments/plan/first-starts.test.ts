@@ -248,3 +248,14 @@ for (const [first, next, state] of [
     t.is(sim.deploy([db(1)]) === 'succeeded', state === 'finished');
     t.deepEqual([deployKeeping(sim, db(1)), stateOf(sim)], ['succeeded', 'finished']);
   });
+
+for (const listener of [0, 1])
+  test(`no health check: replica ${listener + 1} listens, so the end of the other cuts nothing short`, (t) => {
+    const sim = running(db(1, { replicas: 2, labels: { 'shoal.volume.shared': 'true' } }));
+    const tasks = sim.tasksOf('db');
+    sim.report(tasks[listener]!, { state: TaskState.Running, hasListened: true });
+    sim.settle();
+    sim.report(tasks[1 - listener]!, { ...exit(137), ...FILLED });
+    sim.advance(MINUTE_MS);
+    t.deepEqual([stateOf(sim), problemsOf(sim)], ['finished', []]);
+  });
