@@ -59,7 +59,7 @@ export interface DeploymentSpec {
   readonly keepsOthers: boolean;
   /** The names of services that stay in any case: the files have them in a profile that is not active. */
   readonly inactive?: readonly string[];
-  /** The names of the services that are done, whatever their restart policy, if their tasks exit with 0 during the deployment. */
+  /** Only in deployments that releases before 0.7.0 have stored. No decision reads it. */
   readonly mayEnd?: readonly string[];
   /** The labels in `services` that were set by hand, and do not come from the files. */
   readonly keptLabels?: readonly KeptLabel[];
