@@ -30,8 +30,8 @@ export function abandonsData(view: StoreView, outline: Outline, spec: ServiceSpe
 }
 
 /**
- * Describes the danger if several replicas begin to write to data that exists, and that the stack does not use now. It had one
- * writer if one task has made its first start. A rollback brings today's replicas to it.
+ * Describes the danger if several replicas begin to write to data that exists, and that the stack does not use now. Only a
+ * first start with several tasks shows that the data allows that. A rollback brings today's replicas to it.
  */
 export function joiningReplicas(
   view: StoreView,
@@ -40,10 +40,13 @@ export function joiningReplicas(
   isRollback: boolean,
 ): string[] {
   const replicas = replicasMaxOf(spec);
-  const hadOneWriter = (source: string): boolean =>
-    isRollback || view.volumes.get(source)?.firstStart?.taskIds.length === 1;
+  const mayNeedOneWriter = (source: string): boolean => {
+    const { data, firstStart } = view.volumes.get(source) ?? {};
+    const firstWriters = firstStart?.taskIds.length ?? 0;
+    return isRollback || firstWriters === 1 || (firstWriters === 0 && data !== undefined && !data.isUnused);
+  };
   return (replicas < 2 ? [] : newDataOf(view, stack, spec))
-    .filter(({ source = '' }) => exclusiveDataOf(spec).includes(source) && hadOneWriter(source))
+    .filter(({ source = '' }) => exclusiveDataOf(spec).includes(source) && mayNeedOneWriter(source))
     .map(
       (mount) =>
         `${replicas} replicas would write to ${mountName(mount)}. That suits uploaded files, but corrupts a database`,

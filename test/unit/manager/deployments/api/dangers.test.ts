@@ -204,6 +204,15 @@ for (const [first, dangers] of [
     t.deepEqual(unacceptedOf(plan.Dangers), dangers);
   });
 
+test('dangers: a new service with 2 replicas, on a volume whose first start nobody has seen', async (t) => {
+  await using lab = await StackLab.open();
+  await lab.deploy({ Services: [WEB, writer('db', 'shop_data', { Labels: { 'shoal.names': 'compose' } })] });
+  await lab.deploy({ Services: [WEB] });
+  lab.store.write(putFirstStarts(lab.view, [[{ name: 'shop_data' }, { state: 'finished', taskIds: [] }]]));
+  const plan = await lab.plan({ Services: [WEB, writer('db', 'shop_data', replicas(2))] });
+  t.deepEqual(unacceptedOf(plan.Dangers), ['second-writer:db']);
+});
+
 async function dangersOfRollback(lab: StackLab): Promise<string[]> {
   const { body } = await lab.api.call('POST', '/shoal/stacks/shop/rollback?dry-run=1');
   return unacceptedOf((body as StackPlanView).Dangers);
