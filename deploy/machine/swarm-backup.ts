@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { addPurposeOptions } from '../cli/backup/restored.ts';
 import { availabilityOption } from '../cli/option-values.ts';
 import type { BackupOpts, RestoreOpts } from './state/swarm-state.ts';
 
@@ -34,7 +35,7 @@ repository in the swarm's label shoal.backup.repository.`,
 
 /** `shoal swarm restore`: creates a cluster from a backup on a node that is not in a swarm. */
 function addRestore(swarm: Command): void {
-  swarm
+  const restore = swarm
     .command('restore [file]')
     .description('Restore a cluster from a backup, with this node as its only manager')
     .option('--passphrase-file <file>', 'file with the passphrase of the backup')
@@ -44,8 +45,8 @@ function addRestore(swarm: Command): void {
       '--keys-file <file>',
       'file with the keys of its storage, as lines such as AWS_ACCESS_KEY_ID=VALUE',
     )
-    .option('--backup <id>', 'backup in the repository (default: the newest; at a fork, the command asks)')
-    .option('--trial', 'for a drill: write nothing to repositories, and run no schedules or alerts', false)
+    .option('--backup <id>', 'backup in the repository (default: the newest; at a fork, the command asks)');
+  addPurposeOptions(restore)
     .option('--advertise-addr <address>', 'address that other nodes use', '')
     .option('--listen-addr <address>', 'where managers listen', '0.0.0.0:2377')
     .addOption(availabilityOption().default('active'))
@@ -53,9 +54,10 @@ function addRestore(swarm: Command): void {
     .addHelpText(
       'after',
       `
-Services, networks, join tokens and certificates are those of the backup; its managers come back as workers.
-A node of the old cluster finds the new manager by itself where that has the address of an old one.
-While the old cluster exists, use --trial: otherwise two clusters have the same nodes, and write backups.`,
+Services, networks, join tokens and certificates are those of the backup.
+A trial has none of the old nodes, and writes to no repository. "shoal swarm end-trial" promotes it.
+With --production, the old managers come back as workers, and an old node finds the new manager by itself
+where that has the address of an old one. Switch the old managers off first.`,
     )
     .action(async (file: string | undefined, opts: RestoreOpts, command: Command) =>
       (await import('./state/swarm-state.ts')).restoreSwarm(file, opts, command),

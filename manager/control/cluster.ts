@@ -101,8 +101,7 @@ export class ClusterSettings {
     const { store, clock } = this.#modules;
     await retryOutOfSequence(async () => {
       const { isTrial, ...cluster } = requireCluster(store.view());
-      if (!isTrial)
-        throw refused('this cluster is not a trial: only "shoal swarm restore --trial" makes one');
+      if (!isTrial) throw refused('this cluster is not a trial: it is production already');
       const line = cluster.line && partedAt(cluster.line, Math.floor(clock.wallMs()));
       await store.update(withBackupState({ ...cluster, ...(line && { line }) }, {}));
     });

@@ -31,7 +31,7 @@ type ContinuedView = Pick<
 >;
 
 /** The backup with which a cluster continues. */
-export interface Source extends Pick<Ancestor, 'stateAtMs' | 'isReplaced'>, Pick<Line, 'isChosen'> {
+export interface Source extends Pick<Ancestor, 'stateAtMs'>, Pick<Line, 'isChosen'> {
   /** The newest backup of the same line. It belongs to the history even if this machine's clock is behind. */
   readonly lastBackupAtMs?: number;
   readonly isTrial?: boolean;
@@ -95,7 +95,6 @@ export function forceNewClusterChanges(
   const id = Buffer.from(random.bytes(LINE_ID_BYTES)).toString('hex');
   const source = how.source ?? {
     stateAtMs: nowMs,
-    isReplaced: true,
     isChosen: true,
     isTrial: isTrial(cluster),
   };
@@ -111,8 +110,8 @@ export function forceNewClusterChanges(
 }
 
 function continued({ isTrial: _, ...parent }: Cluster, id: string, source: Source, nowMs: number): Cluster {
-  const { stateAtMs, lastBackupAtMs = stateAtMs, isReplaced, isChosen } = source;
-  const ancestors = ancestorsAfter(parent, { stateAtMs, ...(isReplaced && { isReplaced }) });
+  const { stateAtMs, lastBackupAtMs = stateAtMs, isChosen } = source;
+  const ancestors = ancestorsAfter(parent, stateAtMs);
   const line = { id, sinceMs: nowMs, ancestors, ...(isChosen && { isChosen }) };
   const epoch = nextEpoch(parent.epoch, nowMs);
   if (source.isTrial) return { ...parent, epoch, line, isTrial: true };

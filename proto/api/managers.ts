@@ -99,7 +99,7 @@ type AddressQuery = {
 };
 
 type RestoreQuery = AddressQuery & {
-  /** The cluster writes to no repository, and runs no schedules or alerts. */
+  /** A trial writes to no repository, and runs no schedules or alerts. Default: true. */
   readonly Trial?: boolean;
 };
 
@@ -114,8 +114,6 @@ export interface BackupLineView {
   /** Its newest backup of the managers. */
   readonly BackupID: string;
   readonly Description: string;
-  /** The other line continues this one, unless it was a drill. */
-  readonly Continued: boolean;
 }
 
 export interface RepositoryJson {

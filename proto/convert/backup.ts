@@ -77,7 +77,6 @@ const ancestor = messageConverter<Ancestor, wire.Ancestor>('ancestor of a cluste
   id: optional(text),
   stateAtMs: uint64,
   untilMs: optional(uint64),
-  isReplaced: optional(flag),
 });
 
 export const line = messageConverter<Line, wire.Line>('line of a cluster', {

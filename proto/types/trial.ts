@@ -4,7 +4,10 @@ import type { Cluster } from './objects.ts';
 export const TRIAL_EFFECTS =
   'it writes nothing to repositories, and runs no cron jobs, alerts, certificate orders, DNS updates or exports. Its tasks reach nothing outside, unless the cluster has the label shoal.trial.open=true';
 
-/** Whether the cluster was restored with `--trial`: it writes to no repository, and runs no schedules. */
+export const PROMOTION =
+  'If the original cluster is gone, "shoal swarm end-trial" promotes this one to production';
+
+/** Whether the cluster was restored, and not promoted yet: it writes to no repository, and runs no schedules. */
 export function isTrial(cluster: Pick<Cluster, 'isTrial'> | undefined): boolean {
   return cluster?.isTrial === true;
 }

@@ -42,7 +42,7 @@ test('backup: a new node restores the cluster with its services, join tokens and
     t.regex(unread.err, /is encrypted: give --passphrase-file/);
 
     const place = ['--advertise-addr', lab.node('m1').address, '--passphrase-file', passphrase];
-    const restored = await lab.shoal('m1', 'swarm', 'restore', file, ...place);
+    const restored = await lab.shoal('m1', 'swarm', 'restore', '--production', file, ...place);
     t.is(restored.code, 0, restored.err);
     const states = await lab.docker(
       'm1',

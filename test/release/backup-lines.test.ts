@@ -13,7 +13,7 @@ function contentsOf(folder: string): string[] {
     .map((name) => `${name} ${statSync(join(folder, name)).mtimeMs}`);
 }
 
-test('a trial writes nothing; made real beside production it is a fork, and the chosen line returns', async (t) => {
+test('a restored cluster writes nothing; promoted beside production it is a fork, and the chosen line returns', async (t) => {
   await using lab = await VolumeLab.open('rbl');
   const [repository, password] = [join(lab.folder, 'repository'), join(lab.folder, 'password')];
   const attempt = (node: string, command: string) => lab.swarm.shoal(node, ...command.split(' '));
@@ -42,7 +42,7 @@ test('a trial writes nothing; made real beside production it is a fork, and the 
   await shoal('m1', 'backup verify');
 
   const before = contentsOf(repository);
-  await shoal('w1', `${restoreOn('w1')} --trial`);
+  t.regex(await shoal('w1', restoreOn('w1')), /It is a trial/);
   await shoal('w1', 'volume restore --lost --yes');
   t.is(await inTask('w1', 'cat /data/rows'), '10');
   t.is(await lab.docker('w1', 'node', 'ls', '--format={{.Hostname}}'), 'w1');
@@ -55,7 +55,6 @@ test('a trial writes nothing; made real beside production it is a fork, and the 
 
   await shoal('w1', 'swarm end-trial --yes');
   await shoal('w1', 'swarm backup');
-  t.regex(await shoal('w2', `${restoreOn('w2')} --dry-run`), /If that was only a drill/);
   await inTask('m1', 'echo 1000 >/data/rows');
   await shoal('m1', 'volume backup db');
   await shoal('w1', 'volume backup db');
@@ -63,7 +62,7 @@ test('a trial writes nothing; made real beside production it is a fork, and the 
 
   const { message } = await t.throwsAsync(shoal('w2', restoreOn('w2')), { message: /fork into 2 lines/ });
   const [, option] = /(--backup \w+) for cluster \w+: the original/.exec(message) ?? [];
-  await shoal('w2', `${restoreOn('w2')} ${option}`);
+  await shoal('w2', `${restoreOn('w2')} --production ${option}`);
   t.regex(await shoal('w2', 'volume restore --lost --yes'), /newer, but not in this cluster's line/);
   t.is(await inTask('w2', 'cat /data/rows'), '1000');
   t.regex(await shoal('w2', 'volume backups db'), /other line/);

@@ -129,6 +129,7 @@ test.serial(
       await cluster.shoal('m1', [
         'swarm',
         'restore',
+        '--production',
         file,
         '--advertise-addr',
         address,

@@ -42,19 +42,14 @@ export function readAccess(repository: string, passwordFile: string, keysFile?: 
 
 /** Returns the backup that the user chooses at a terminal. Without one the daemon decides, and refuses at a fork. */
 export async function chooseLine(client: EngineClient, body: RepositoryJson): Promise<string | undefined> {
+  if (!process.stdin.isTTY) return undefined;
   const lines = await withProgress(
     'reading the repository',
     callApi(client, 'POST /shoal/managers-backup/lines', { body }),
   );
-  const isChain = lines.some(({ Continued }) => Continued);
-  if (lines.length < 2 || !(isChain || process.stdin.isTTY)) return undefined;
-  console.log(
-    isChain
-      ? 'The newest backups are of a restored cluster (2). If that was only a drill, the real data is in (1):'
-      : `The repository has ${lines.length} lines of backups:`,
-  );
+  if (lines.length < 2) return undefined;
+  console.log(`The repository has ${lines.length} lines of backups:`);
   for (const [at, { Description }] of lines.entries()) console.log(`  (${at + 1}) ${Description}`);
-  if (!process.stdin.isTTY) return undefined;
   const answer = await askLine('Which one is the real cluster? Type its number: ');
   const chosen = lines.find(({ BackupID }, at) => answer === String(at + 1) || answer === BackupID);
   if (chosen !== undefined) return chosen.BackupID;

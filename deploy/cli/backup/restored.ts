@@ -1,14 +1,47 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
-import { ShoalError } from '#proto/base/errors.ts';
-import { confirm, yesOption } from '../confirm.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { askLine, confirm, mayAsk, yesOption } from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 
-/* What follows a restore or recovery of the managers. */
+/* Whether restored managers are a trial, and what follows a restore or recovery. */
 
 interface Opts {
   readonly yes: boolean;
+}
+
+export interface PurposeOpts {
+  readonly production?: boolean;
+  readonly trial?: boolean;
+}
+
+export function addPurposeOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option(
+        '--production',
+        'replace the lost cluster: write its backups, and run its schedules and alerts',
+      ).conflicts('trial'),
+    )
+    .option('--trial', 'restore for a drill; the default where the command cannot ask');
+}
+
+/** Returns whether a restore makes a trial. Only `--production`, or that word at a terminal, says no. */
+export async function choosesTrial(
+  opts: PurposeOpts & { readonly yes?: boolean; readonly dryRun?: boolean },
+): Promise<boolean> {
+  if (opts.production) return false;
+  if (opts.trial || opts.dryRun) return true;
+  if (!mayAsk(opts)) {
+    console.error('Warning: this restores a trial. To replace a lost cluster, use --production.');
+    return true;
+  }
+  const answer = await askLine(
+    'Type "trial" for a drill, or "production" if this cluster replaces the original, which is gone: ',
+  );
+  if (answer === 'trial' || answer === 'production') return answer === 'trial';
+  throw invalid(`expected "trial" or "production", found "${answer}": nothing was restored`);
 }
 
 export function addRestoredCommands(swarm: Command): void {
@@ -21,7 +54,7 @@ export function addRestoredCommands(swarm: Command): void {
     .action(resume);
   swarm
     .command('end-trial')
-    .description('Make a cluster that was restored with --trial the real one')
+    .description('Promote a restored trial to production')
     .addOption(yesOption())
     .action(endTrial);
 }

@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander';
 import { invalid } from '#proto/base/errors.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
+import { addPurposeOptions } from '../backup/restored.ts';
 import { nameOption } from '../cluster-name-option.ts';
 import { yesOption } from '../confirm.ts';
 import { addressFor, clientFor, collectValues } from '../context.ts';
@@ -73,14 +74,16 @@ async function create(
 ): Promise<void> {
   if (restore !== undefined)
     return await (await import('./restore/restore.ts')).restoreCluster(restore, hosts, opts);
-  if (opts.trial || (opts.passwordFile ?? opts.keysFile ?? opts.backup) !== undefined)
-    throw invalid('--password-file, --keys-file, --backup and --trial need --restore REPOSITORY');
+  if ((opts.production ?? opts.trial ?? opts.passwordFile ?? opts.keysFile ?? opts.backup) !== undefined)
+    throw invalid(
+      '--password-file, --keys-file, --backup, --production and --trial need --restore REPOSITORY',
+    );
   await (await import('./create.ts')).createCluster(hosts, opts);
 }
 
 function withRestoreOptions(command: Command): Command {
   const ofBackup = ['tunnelPort', 'encrypt', 'defaultAddrPool', 'defaultAddrPoolMaskLength'];
-  return command
+  command
     .addOption(
       new Option(
         '--restore <repository>',
@@ -92,8 +95,8 @@ function withRestoreOptions(command: Command): Command {
       'file with the password of the repository (default: ~/shoal-backup-password)',
     )
     .option('--keys-file <file>', 'file with the keys of its storage, as for "shoal backup enable"')
-    .option('--backup <id>', 'backup of the managers (default: the newest; at a fork, the command asks)')
-    .option('--trial', 'restore for a drill: write no backups, and run no schedules or alerts', false);
+    .option('--backup <id>', 'backup of the managers (default: the newest; at a fork, the command asks)');
+  return addPurposeOptions(command);
 }
 
 /** `shoal node add`, `retire` and `reboot`. */

@@ -48,7 +48,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   restore: [
     'shoal backup restore STACK  # the data of a stack',
     'shoal volume restore VOLUME  # one volume',
-    'shoal cluster create --restore REPOSITORY HOST  # a lost cluster',
+    'shoal cluster create --production --restore REPOSITORY HOST  # a lost cluster',
   ],
   'stack restore, service restore': ['shoal backup restore STACK'],
   'snapshot, backup create, backup run, backup start, stack backup': ['shoal backup now', 'shoal backup ls'],

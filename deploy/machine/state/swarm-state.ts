@@ -7,10 +7,10 @@ import { callApi, requestOf } from '#proto/api/client.ts';
 import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { humanAge } from '#proto/text/age.ts';
-import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
+import { PROMOTION, TRIAL_EFFECTS } from '#proto/types/trial.ts';
 import { backupToRepository } from '../../cli/backup/managers.ts';
 import { type RepositoryOpts, restoreFromRepository } from '../../cli/backup/repository.ts';
-import { printSuspended } from '../../cli/backup/restored.ts';
+import { choosesTrial, type PurposeOpts, printSuspended } from '../../cli/backup/restored.ts';
 import { clientFor } from '../../cli/context.ts';
 import { type EngineClient, isUnknownRoute } from '../../cli/engine-client.ts';
 import { humanSize } from '../../cli/output.ts';
@@ -64,26 +64,28 @@ async function requestBackup(
   }
 }
 
-export interface RestoreOpts extends RepositoryOpts {
+export interface RestoreOpts extends RepositoryOpts, PurposeOpts {
   readonly passphraseFile?: string;
   readonly advertiseAddr: string;
   readonly listenAddr: string;
   readonly availability: string;
-  readonly trial: boolean;
 }
 
 const AFTER_RESTORE = `Nodes that do not find it: "shoal swarm leave --force" there, then "shoal swarm join".
 Services with volumes wait for their nodes. If those are gone: "shoal volume restore --lost".`;
 const AFTER_TRIAL = `It is a trial: ${TRIAL_EFFECTS}.
-It has none of the original's nodes. Services with volumes wait for "shoal volume restore --lost".`;
+It has none of the original's nodes. Services with volumes wait for "shoal volume restore --lost".
+${PROMOTION}.
+To keep nodes that have survived, run "shoal swarm leave --force" here instead, and restore with --production.`;
 
 /** Creates a cluster from a backup in a file or in a repository. */
 export async function restoreSwarm(
   file: string | undefined,
-  opts: RestoreOpts,
+  wish: RestoreOpts,
   command: Command,
 ): Promise<void> {
-  checkSource(file, opts);
+  checkSource(file, wish);
+  const opts = { ...wish, trial: await choosesTrial(wish) };
   const client = clientFor(command);
   // The first response shows a daemon that is too old. It must not get the restore: it would make a real cluster of a trial.
   if (opts.trial) await callApi(client, 'GET /version');
@@ -153,7 +155,7 @@ function restoreQueryOf({
     ...(advertiseAddr !== '' && { AdvertiseAddr: advertiseAddr }),
     ListenAddr: listenAddr,
     Availability: availability,
-    ...(trial && { Trial: 'true' }),
+    Trial: String(trial),
   };
 }
 

@@ -37,7 +37,7 @@ const ASK_MS_MAX = 5_000;
 const OWN_ENTRY_MS_MAX = 5_000;
 const ONLY_STATE_LOST =
   'the state in swarm/raft is missing from the data root, and no other manager is known. Stop the daemon and replace that directory with the original. ' +
-  'Without it, leave the swarm and restore a backup with "shoal cluster restore"';
+  'Without it, leave the swarm and restore a backup with "shoal cluster restore --production"';
 
 /** Addresses and ports of this node's manager. */
 export type ManagerPlace = Pick<SwarmSettings, 'listen' | 'raftPort' | 'advertiseHost' | 'advertisePort'>;

@@ -77,8 +77,7 @@ export async function restore(
     certificateExpiresAtMs: issued.expiresAtMs,
     certificateKey: issued.keyDigest,
   } as const satisfies Partial<Node>;
-  const isReplaced = [...view.nodes.all()].some(({ manager }) => manager?.addr === self.controlAddr);
-  const source = { stateAtMs: Date.parse(header.CreatedAt) || nowMs, isReplaced, ...opts.source };
+  const source = { stateAtMs: Date.parse(header.CreatedAt) || nowMs, ...opts.source };
   return {
     nodeId,
     identity: { certificate: issued.certificate, key, roots: trustedRoots(cluster) },

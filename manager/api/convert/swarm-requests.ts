@@ -77,7 +77,7 @@ export interface SourcedRestore extends RestoreRequest {
 
 /** Decodes the query of POST /shoal/restore. Names are those of the body of POST /swarm/init. */
 export function restoreRequest(query: URLSearchParams): SourcedRestore {
-  const source = { isTrial: boolQuery(query, 'Trial') };
+  const source = { isTrial: boolQuery(query, 'Trial', true) };
   return { ...withNodeDefaults(decodeBody(wireRestore, Object.fromEntries(query))), source };
 }
 

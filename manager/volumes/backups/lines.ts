@@ -3,18 +3,13 @@ import { implement } from '#proto/api/routes.ts';
 import type { Route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
-import { choiceText, lastOfLine, lineChoicesOf } from '#proto/types/volumes/forks.ts';
+import { choiceText, lastOfLine, tipsOf } from '#proto/types/volumes/forks.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { suspendedView } from '../../control/suspensions.ts';
 import type { Source } from '../../leader/force-new-cluster.ts';
 
 export function lineViews(backups: readonly StoredBackup[]): BackupLineView[] {
-  const { tips, doubted } = lineChoicesOf(backups);
-  return [doubted ?? [], tips].flat().map((head) => ({
-    BackupID: head.id,
-    Description: choiceText(head, backups),
-    Continued: head === doubted,
-  }));
+  return tipsOf(backups).map((head) => ({ BackupID: head.id, Description: choiceText(head, backups) }));
 }
 
 /** `isNamed`: the request has the backup's id. */
@@ -22,8 +17,7 @@ export function sourceOf(chosen: StoredBackup, backups: readonly StoredBackup[],
   return {
     stateAtMs: chosen.atMs,
     lastBackupAtMs: lastOfLine(chosen, backups).atMs,
-    isChosen:
-      isNamed && lineViews(backups.filter(({ clusterId }) => clusterId === chosen.clusterId)).length > 1,
+    isChosen: isNamed && tipsOf(backups.filter(({ clusterId }) => clusterId === chosen.clusterId)).length > 1,
   };
 }
 

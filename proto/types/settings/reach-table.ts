@@ -55,6 +55,6 @@ export const SWARM_REACH_SETTINGS = {
     label: 'shoal.trial.open',
     type: BOOLEAN,
     fallback: 'false',
-    help: 'The tasks of this trial cluster may connect to the outside. A restore with `--trial` removes the label.',
+    help: 'The tasks of this trial cluster may connect to the outside. A new trial starts without the label.',
   },
 } as const satisfies Record<string, Setting>;

@@ -73,6 +73,4 @@ export interface Ancestor {
   readonly stateAtMs: number;
   /** When its child began. Its later backups are another line. Absent while the child is a trial. */
   readonly untilMs?: number;
-  /** The child's manager had the address of one of its managers, so the two have not run side by side. */
-  readonly isReplaced?: boolean;
 }

@@ -3,7 +3,7 @@ import { refused, ShoalError } from '../../base/errors.ts';
 import { isContainerId } from '../hostnames.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import { BACKUP_CONTENTS } from './contents.ts';
-import { choiceText, isOfManagers, lineChoicesOf, refuseFork } from './forks.ts';
+import { choiceText, isOfManagers, refuseFork, tipsOf } from './forks.ts';
 import { formatAncestors, isOfCluster, parseAncestors, type Writer } from './lines.ts';
 import type { BackupSubject, StoredBackup } from './stored-backup.ts';
 import type { BackupChoice } from './volume.ts';
@@ -135,7 +135,7 @@ export function chooseManagersBackup(
       backupId,
       `${none} ${backupId} of managers: without --backup, the newest is taken`,
     );
-  const { tips } = lineChoicesOf(backups);
+  const tips = tipsOf(backups);
   if (tips[0] === undefined) throw notFound(`${none} of managers: check its location`);
   if (tips.length === 1) return tips[0];
   const clusters = new Set(tips.map(({ clusterId }) => clusterId)).size;

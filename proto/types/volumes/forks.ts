@@ -14,28 +14,20 @@ import type { StoredBackup } from './stored-backup.ts';
 
 /* Finds the lines between which an operator must choose. All lists of backups are sorted by time. */
 
-/** Each line is given by its newest backup of the managers. */
-export interface LineChoices {
-  /** The lines that no other one continues. Several are a fork, or different clusters. */
-  readonly tips: readonly StoredBackup[];
-  /** An ancestor of the only tip that may have run beside it: a drill leaves the same backups as a real restore. */
-  readonly doubted?: StoredBackup;
-}
-
 export function isOfManagers({ volume, holdsImages }: StoredBackup): boolean {
   return volume === undefined && !holdsImages;
 }
 
-export function lineChoicesOf(backups: readonly StoredBackup[]): LineChoices {
+/**
+ * Returns the lines that no other one continues, each by its newest backup of the managers. Several are a fork, or different
+ * clusters.
+ */
+export function tipsOf(backups: readonly StoredBackup[]): StoredBackup[] {
   const heads: StoredBackup[] = [];
   for (const backup of backups.filter(isOfManagers).reverse())
     if (!heads.some((head) => isSameLine(head, backup))) heads.push(backup);
   heads.sort((a, b) => a.epoch - b.epoch);
-  const tips = heads.filter((head) => !heads.some((child) => continues(child, head, backups)));
-  const [only, another] = tips;
-  const doubted =
-    only && !another && heads.findLast((head) => head !== only && !recordOf(head, only)?.isReplaced);
-  return { tips, ...(doubted && { doubted }) };
+  return heads.filter((head) => !heads.some((child) => continues(child, head, backups)));
 }
 
 /** Whether `child` comes from the newest state of a line that has written nothing since. */

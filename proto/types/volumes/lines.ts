@@ -64,9 +64,9 @@ export function isOfCluster(backup: Written, cluster: Writer): boolean {
 /** Returns the ancestors of a cluster that continues `parent`. */
 export function ancestorsAfter(
   { epoch, line }: Pick<Writer, 'epoch' | 'line'>,
-  link: Pick<Ancestor, 'stateAtMs' | 'isReplaced'>,
+  stateAtMs: number,
 ): Ancestor[] {
-  return [{ epoch, ...(line && { id: line.id }), ...link }, ...(line?.ancestors ?? [])].slice(
+  return [{ epoch, ...(line && { id: line.id }), stateAtMs }, ...(line?.ancestors ?? [])].slice(
     0,
     ANCESTORS_MAX,
   );
@@ -86,26 +86,22 @@ export function writerName({ epoch, line }: Writer): string {
   return lineName({ epoch, ...(line && { id: line.id }) });
 }
 
-/** Returns the value of the tag `ancestors`. restic separates tags by commas. */
+/** Returns the value of the tag `ancestors`. restic separates tags by commas. Release 0.6.0 needs the last colon. */
 export function formatAncestors(ancestors: readonly Ancestor[]): string {
   return ancestors
-    .map(({ epoch, id, stateAtMs, untilMs, isReplaced }) =>
-      [epoch, id, stateAtMs, untilMs, isReplaced ? 'replaced' : ''].join(':'),
-    )
+    .map(({ epoch, id, stateAtMs, untilMs }) => [epoch, id, stateAtMs, untilMs, ''].join(':'))
     .join('+');
 }
 
 export function parseAncestors(tag = ''): Ancestor[] {
   return tag.split('+').flatMap((text) => {
-    const [, epoch, id, state, until, replaced] =
-      /^(\d{1,10}):(\w*):(\d{1,15}):(\d{0,15}):(replaced)?/.exec(text) ?? [];
+    const [, epoch, id, state, until] = /^(\d{1,10}):(\w*):(\d{1,15}):(\d{0,15}):/.exec(text) ?? [];
     if (epoch === undefined) return [];
     return {
       epoch: Number(epoch),
       ...(id && { id }),
       stateAtMs: Number(state),
       ...(until && { untilMs: Number(until) }),
-      ...(replaced && { isReplaced: true }),
     };
   });
 }

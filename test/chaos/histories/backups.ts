@@ -103,7 +103,7 @@ export async function disaster(history: History): Promise<void> {
     await lab.server(SPARE).powerOn('empty');
     operator.manager = SPARE;
     client.addresses = [lab.cluster.node(SPARE).address];
-    await operator.run(swarmRestoreOf(history));
+    await operator.run(`${swarmRestoreOf(history)} --production`);
     await operator.run('shoal volume restore --lost --yes');
   });
 }

@@ -113,6 +113,7 @@ test.serial(
         await cluster.shoal('w2', [
           'swarm',
           'restore',
+          '--production',
           '--repository',
           repository,
           ...access,

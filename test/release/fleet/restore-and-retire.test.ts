@@ -127,7 +127,7 @@ async function deployShop(scene: Scene): Promise<void> {
 
 async function loseAndRestore(scene: Scene): Promise<void> {
   const { t } = scene;
-  const restore = `${scene.create} --keys-file keys root@10.0.0.3 root@10.0.0.4 --restore ${REPOSITORY}`;
+  const restore = `${scene.create} --production --keys-file keys root@10.0.0.3 root@10.0.0.4 --restore ${REPOSITORY}`;
   const whole = `${restore} root@10.0.0.1`;
   await scene.refuses(whole, /10\.0\.0\.1: it is a manager of a running cluster/);
   await scene.refuses(`${restore} --password-file shop/password`, /refuses the password/);

@@ -353,10 +353,7 @@ export const anyCluster = object<Cluster>(
       {
         id: text,
         ancestors: shortList(
-          object<Ancestor>(
-            { epoch: uint32, stateAtMs: count },
-            { id: text, untilMs: count, isReplaced: flag },
-          ),
+          object<Ancestor>({ epoch: uint32, stateAtMs: count }, { id: text, untilMs: count }),
         ),
       },
       { isChosen: flag, sinceMs: count },

@@ -3,9 +3,9 @@ import type { RepositoryJson } from '#proto/api/managers.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
-import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
+import { PROMOTION, TRIAL_EFFECTS } from '#proto/types/trial.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
-import { printSuspended } from '../../backup/restored.ts';
+import { choosesTrial, type PurposeOpts, printSuspended } from '../../backup/restored.ts';
 import { confirm } from '../../confirm.ts';
 import { openServers, type Server } from '../../connection/server.ts';
 import { parseKeyValues } from '../../context.ts';
@@ -43,13 +43,14 @@ import {
 } from './decisions.ts';
 import { accessOf, readRecord, type SourceOpts, surveySource, writeRecord } from './source.ts';
 
-export type RestoreOpts = CreateOpts & SourceOpts;
+export type RestoreOpts = CreateOpts & Omit<SourceOpts, 'trial'> & PurposeOpts;
+type DecidedOpts = CreateOpts & SourceOpts;
 
 interface Given {
   readonly servers: readonly Server[];
   readonly packages: Packages;
   readonly access: RepositoryJson;
-  readonly opts: RestoreOpts;
+  readonly opts: DecidedOpts;
 }
 
 interface Start {
@@ -66,9 +67,10 @@ const SILENCE_MS_MAX = 5 * MINUTE_MS;
 export async function restoreCluster(
   repository: string,
   names: readonly string[],
-  opts: RestoreOpts,
+  wish: RestoreOpts,
 ): Promise<void> {
-  const access = accessOf(repository, opts);
+  const access = accessOf(repository, wish);
+  const opts = { ...wish, trial: await choosesTrial(wish) };
   using stack = new DisposableStack();
   const packages = stack.use(new Packages(opts.package));
   const given = { servers: await openServers(names, stack), packages, access, opts };
@@ -246,7 +248,7 @@ async function removeSilent(client: EngineClient, ids: readonly string[]): Promi
 async function forgetFormerHosts(
   { client, target }: Server,
   restoration: Restoration,
-  { trial }: RestoreOpts,
+  { trial }: DecidedOpts,
 ): Promise<void> {
   const { Hosts: before = [] } = await callApi(client, 'GET /shoal/access/port');
   const kept = trial ? [] : before.filter((host) => !isAddressOfFormer(host, restoration));
@@ -265,7 +267,7 @@ async function printResult(client: EngineClient, hosts: readonly Host[]): Promis
   );
   console.log(
     Trial
-      ? `It is a trial: ${TRIAL_EFFECTS}.`
+      ? `It is a trial: ${TRIAL_EFFECTS}.\n${PROMOTION}.`
       : 'If the addresses are new, point DNS and load balancers at them. Then run "shoal backup now".',
   );
   await printSuspended(client);
@@ -273,6 +275,6 @@ async function printResult(client: EngineClient, hosts: readonly Host[]): Promis
     console.log('Autolock is on: save the output of "docker swarm unlock-key" before a manager restarts.');
 }
 
-function targetOf({ name, trial }: RestoreOpts): string {
+function targetOf({ name, trial }: DecidedOpts): string {
   return `Restored cluster${name ? ` ${name}` : ''}${trial ? ' (trial)' : ''}`;
 }

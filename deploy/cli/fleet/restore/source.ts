@@ -29,7 +29,7 @@ const LOGIN_MS_MAX = 15_000;
 /** Password and keys reach the daemon only in the body of a request. */
 export function accessOf(
   repository: string,
-  { passwordFile = join(homedir(), PASSWORD_FILE), keysFile }: SourceOpts,
+  { passwordFile = join(homedir(), PASSWORD_FILE), keysFile }: Pick<SourceOpts, 'passwordFile' | 'keysFile'>,
 ): RepositoryJson {
   const parsed = REPOSITORY.parse(repository);
   if (parsed === undefined) throw invalid(`invalid --restore: expected ${REPOSITORY.expected}`);

@@ -15,7 +15,7 @@ const NOT_MANAGER = 'This node is not a swarm manager: only a manager can contin
 const EMPTY_STATE =
   'This node cannot continue the swarm alone: its Raft log is empty, so it has none of the services and secrets. ' +
   'Nothing was changed. Run "shoal swarm status" on another manager. ' +
-  'Only if all other managers are lost, restore a backup with "shoal cluster restore".';
+  'Only if all other managers are lost, restore a backup with "shoal cluster restore --production".';
 
 /**
  * Continues the swarm with this manager alone, because the others are lost for good. `requested` replaces the node's

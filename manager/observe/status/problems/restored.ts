@@ -1,14 +1,14 @@
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Stack } from '#proto/types/deployment.ts';
 import type { Problem } from '#proto/types/problem.ts';
-import { isTrial, TRIAL_EFFECTS } from '#proto/types/trial.ts';
+import { isTrial, PROMOTION, TRIAL_EFFECTS } from '#proto/types/trial.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 const TRIAL: Problem = {
   ...{ key: 'trial', kind: 'trial', level: 'warning' },
   subject: { type: 'cluster', name: 'cluster' },
   summary: 'this cluster is a trial',
-  cause: `${TRIAL_EFFECTS}. If the original cluster is gone, "shoal swarm end-trial" makes this one real`,
+  cause: `${TRIAL_EFFECTS}. ${PROMOTION}`,
   next: 'shoal swarm status',
 };
 

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { restoreRequest } from '#manager/api/convert/swarm-requests.ts';
 import { requireCluster } from '#manager/control/cluster.ts';
 import { resumption, suspendedView } from '#manager/control/suspensions.ts';
 import { pendingVolumesOf } from '#manager/deployments/removal/volumes.ts';
@@ -95,6 +96,15 @@ test('restored managers: older nodes in the backup do not prevent the first writ
       whyUnreadable({ changes: restoring(cluster, 'a', isTrial), atMs: cluster.nowMs }, cluster.view),
       undefined,
     );
+});
+
+test('trial: a restore makes one unless its request says otherwise', (t) => {
+  t.deepEqual(
+    ['', 'Trial=true', 'Trial=false'].map(
+      (query) => restoreRequest(new URLSearchParams(query)).source.isTrial,
+    ),
+    [true, true, false],
+  );
 });
 
 test('trial: forgets the other nodes, and backs nothing up, also after a recovery', async (t) => {

@@ -7,7 +7,7 @@ import {
   subjectOf,
   tagsOf,
 } from '#proto/types/volumes/backups.ts';
-import { lineChoicesOf } from '#proto/types/volumes/forks.ts';
+import { tipsOf } from '#proto/types/volumes/forks.ts';
 import { ancestorsAfter, partedAt, type Writer } from '#proto/types/volumes/lines.ts';
 import { setsOf } from '#proto/types/volumes/moments.ts';
 
@@ -18,7 +18,7 @@ const ORIGINAL: Writer = { clusterId: 'one', epoch: 1 };
 const msOf = (at: number): number => (START + at) * 1_000;
 
 function restored(parent: Writer, id: string, stateAt: number, at: number, isCertain = false): Writer {
-  const ancestors = ancestorsAfter(parent, { stateAtMs: msOf(stateAt), isReplaced: isCertain });
+  const ancestors = ancestorsAfter(parent, msOf(stateAt));
   return { ...untagged(at), line: partedAt({ id, ancestors, isChosen: isCertain }, msOf(at)) };
 }
 
@@ -37,8 +37,9 @@ function volume(writer: Writer, at: number, name = 'data'): StoredBackup {
 }
 
 function choices(...backups: StoredBackup[]): string {
-  const { tips, doubted } = lineChoicesOf(backups);
-  return tips.map(({ id }) => id).join(' or ') + (doubted ? `, perhaps ${doubted.id}` : '');
+  return tipsOf(backups)
+    .map(({ id }) => id)
+    .join(' or ');
 }
 
 function volumeFor(cluster: Writer, ...backups: StoredBackup[]): string {
@@ -57,8 +58,8 @@ for (const [kind, child] of [
     t.is(choices(FIRST, managers(child, 30), managers(ORIGINAL, 40)), 'm40 or m30');
   });
 
-  test(`lines, ${kind}: a parent that wrote nothing after the restore is continued, and still offered`, (t) => {
-    t.is(choices(FIRST, volume(ORIGINAL, 15), managers(child, 40)), 'm40, perhaps m10');
+  test(`lines, ${kind}: a parent that wrote nothing after the restore is continued`, (t) => {
+    t.is(choices(FIRST, volume(ORIGINAL, 15), managers(child, 40)), 'm40');
   });
 
   test(`lines, ${kind}: volumes take the parent's backups up to the restore`, (t) => {
@@ -120,6 +121,6 @@ test('lines: a fork among untagged ancestors is not guessed', (t) => {
 });
 
 test("lines: a trial takes the original's later backups, too", (t) => {
-  const line = { id: 'trial', ancestors: ancestorsAfter(ORIGINAL, { stateAtMs: msOf(10) }) };
+  const line = { id: 'trial', ancestors: ancestorsAfter(ORIGINAL, msOf(10)) };
   t.is(volumeFor({ ...untagged(20), line }, volume(ORIGINAL, 15), volume(ORIGINAL, 30)), 'v30');
 });

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { choosesTrial } from '#deploy/cli/backup/restored.ts';
 import {
   isAbandoned,
   isAddressOfFormer,
@@ -35,6 +36,11 @@ const [ORIGINAL, RESTORED] = [
   { ClusterID: 'c', Epoch: 9 },
 ];
 const NEW_HOST = { hostname: 'new', address: '10.9.0.1' };
+
+test('cluster restore: a script gets a trial unless it says --production, also with --yes', async (t) => {
+  for (const opts of [{}, { yes: true }, { trial: true }]) t.true(await choosesTrial(opts));
+  t.false(await choosesTrial({ production: true }));
+});
 
 test('cluster restore: continues only with the cluster that it has restored from the same backup', (t) => {
   const wish = { repository: '/r', trial: false };

@@ -199,7 +199,7 @@ for (const isTrial of [false, true])
     const how = {
       self: SELF,
       nowMs: lab.nowMs,
-      source: { stateAtMs: 1, isReplaced: false, isChosen: false, isTrial },
+      source: { stateAtMs: 1, isChosen: false, isTrial },
     };
     await lab.failOver(() => lab.api.write(...forceNewClusterChanges(lab.view, how, seededRandom(1))));
     await lab.setAddresses(SELF, FOREIGN);
