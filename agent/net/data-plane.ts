@@ -26,6 +26,7 @@ export class DataPlane implements Disposable {
   #loaded: PlanContext | undefined;
   /** Namespaces whose state must be read from the kernel before the next change. */
   #unknown = new Set<NamespaceId>();
+  #replaced = new Set<NamespaceId>();
   #failedCauses: ReadonlySet<string> = new Set();
   readonly #damage: DamageFinder;
   /** Another program has changed at least one of the namespaces in `#unknown`. */
@@ -49,6 +50,13 @@ export class DataPlane implements Disposable {
   adopt(): void {
     this.#adopting = true;
     this.#unknown = new Set([NODE_NAMESPACE, ...this.#machine.namespaceFiles(this.#opts.netnsDir)]);
+  }
+
+  /** Returns the routers, and the node's namespace, whose whole table was loaded since the last call. */
+  takeReplaced(): ReadonlySet<NamespaceId> {
+    const replaced = this.#replaced;
+    this.#replaced = new Set();
+    return replaced;
   }
 
   /** Whether another program has changed objects of the plan. The next call of apply() restores them. */
@@ -117,6 +125,8 @@ export class DataPlane implements Disposable {
       change,
     );
     this.#failedCauses = new Set(failures.flatMap(({ causes }) => causes));
+    for (const [id, { table }] of change.namespaces)
+      if ('replace' in table && isLasting(id)) this.#replaced.add(id);
     this.#plan = plan;
     this.#adopting = false;
     this.#unknown = new Set(failures.map((failure) => failure.namespace));

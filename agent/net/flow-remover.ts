@@ -1,12 +1,14 @@
 import { Coalescer } from '#proto/base/coalescer.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import type { FlowFilter } from '../core/linux/net/conntrack.ts';
 import { netnsPath } from './apply.ts';
 import type { NetMachine } from './net-machine.ts';
-import type { StaleFlows } from './plan/stale-flows.ts';
+import type { StaleFlows, UdpFrontends } from './plan/stale-flows.ts';
+import { isMisdirected } from './plan/udp-frontends.ts';
 
 export interface FlowRemoverModules {
-  readonly machine: Pick<NetMachine, 'forgetFlows' | 'isNamespace'>;
+  readonly machine: Pick<NetMachine, 'forgetFlows' | 'isNamespace' | 'allAddresses'>;
   readonly log: Log;
 }
 
@@ -53,12 +55,13 @@ export class FlowRemover {
   }
 
   /** A failed deletion is not retried: the remaining entries expire by themselves. */
-  async #removeSome({ namespace, kind, addresses }: StaleFlows): Promise<void> {
+  async #removeSome({ namespace, kind, addresses, frontends }: StaleFlows): Promise<void> {
     const { machine, log } = this.#modules;
     const path = netnsPath(this.#opts, namespace);
     const exists = (): boolean => path === undefined || machine.isNamespace(path);
     if (!exists()) return;
-    await machine.forgetFlows(path, kind, addresses).catch((err: unknown) => {
+    const more = frontends && filterOf(frontends, () => machine.allAddresses());
+    await machine.forgetFlows(path, kind, addresses, more).catch((err: unknown) => {
       if (!exists()) return;
       log.warn('cannot delete connection tracking entries of removed tasks', {
         err: messageOf(err),
@@ -69,11 +72,25 @@ export class FlowRemover {
   }
 }
 
+/** Reading the addresses takes milliseconds on a node with many links, so it happens only if there is an entry to judge. */
+function filterOf(frontends: UdpFrontends, readAddresses: () => ReadonlySet<string>): FlowFilter {
+  const has = (family: string): boolean => frontends.keys().some((name) => name.startsWith(`${family} `));
+  let local: ReadonlySet<string> | undefined;
+  return {
+    families: (['ipv4', 'ipv6'] as const).filter((family) => has(family === 'ipv4' ? 'ip' : 'ip6')),
+    matches(flow) {
+      local ??= readAddresses();
+      return isMisdirected(flow, frontends, local);
+    },
+  };
+}
+
 /** Merges the requests into one for each kind and namespace. */
 function merged(flows: readonly StaleFlows[]): StaleFlows[] {
   const groups = Map.groupBy(flows, ({ namespace, kind }) => `${namespace} ${kind}`);
   return [...groups.values()].map((group) => ({
     ...(group[0] as StaleFlows),
     addresses: new Set(group.flatMap(({ addresses }) => [...addresses])),
+    frontends: group.findLast(({ frontends }) => frontends)?.frontends,
   }));
 }

@@ -1,5 +1,6 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
+import { atPort } from '#proto/types/flows.ts';
 import { isMeshNodeAddress } from '#proto/types/mesh.ts';
 import type { Reach } from '#proto/types/reach.ts';
 import { sameValue } from '#proto/types/same-value.ts';
@@ -289,6 +290,9 @@ export class LinuxNodeNetwork implements NodeNetwork {
     const known = before.narrowListeners ?? [];
     const found = narrowListenersOf(before, meshAddr, bound);
     if (found.length > 0) await this.#extend(before, { ...before, narrowListeners: [...known, ...found] });
+    // Flows that began before the rule would stay untranslated.
+    const addresses = new Set(found.filter(({ isUdp }) => isUdp).map(({ port }) => atPort(meshAddr, port)));
+    if (addresses.size > 0) await this.#flows.remove([{ namespace: containerId, kind: 'udp', addresses }]);
     return bound.every(({ addresses }) => addresses.length > 0);
   }
 

@@ -3,7 +3,7 @@ import { networkInterfaces } from 'node:os';
 import type { Clock } from '#proto/base/clock.ts';
 import { machineAnswers } from '#proto/rpc/machine-answers.ts';
 import type { FlowKind } from '#proto/types/flows.ts';
-import { countConnections, forgetFlows } from '../core/linux/net/conntrack.ts';
+import { countConnections, type FlowFilter, forgetFlows } from '../core/linux/net/conntrack.ts';
 import {
   type ForwardingFamily,
   forwardingOwner,
@@ -91,7 +91,12 @@ export interface NetMachine extends AsyncDisposable {
   translatesIpv6(localClients?: boolean): boolean;
   /** Returns the kernel features that Shoal's tables need and this machine lacks. Probed once, at the first call. */
   tableSupport(): Promise<TableSupport>;
-  forgetFlows(netns: NetnsPath, kind: FlowKind, addresses: ReadonlySet<string>): Promise<number>;
+  forgetFlows(
+    netns: NetnsPath,
+    kind: FlowKind,
+    addresses: ReadonlySet<string>,
+    more?: FlowFilter,
+  ): Promise<number>;
   /** Whether a TCP connection to this address (host:port) is accepted or refused within some seconds. */
   reaches(address: string): Promise<boolean>;
   /** Counts the open TCP connections to each of these server addresses; undefined if there are too many to count. */
@@ -107,6 +112,8 @@ export interface NetMachine extends AsyncDisposable {
   addresses(): ReadonlyMap<string, readonly string[]>;
   /** IPv6 addresses in the daemon's namespace, without loopback and link-local ones. */
   addresses6(): readonly string[];
+  /** All addresses in the daemon's namespace. */
+  allAddresses(): ReadonlySet<string>;
 }
 
 /** Returns the network functions of the machine that this process runs on. */
@@ -150,13 +157,17 @@ export function linuxNetMachine(modules: {
       support ??= probeTables(inScratchNamespace(modules));
       return support;
     },
-    forgetFlows: (netns, kind, addresses) => forgetFlows(netns, kind, addresses, modules),
+    forgetFlows: (netns, kind, addresses, more) => forgetFlows(netns, kind, addresses, modules, more),
     countConnections: (netns, addresses) => countConnections(netns, addresses, modules),
     reaches: (address) => machineAnswers(address, modules, { needsPath: true }),
     canBind,
     openSockets: (protocol) => openSockets('self', protocol),
     addresses: ownAddresses,
     addresses6: ownAddresses6,
+    allAddresses: () =>
+      new Set(
+        Object.values(networkInterfaces()).flatMap((infos = []) => infos.map(({ address }) => address)),
+      ),
     [Symbol.asyncDispose]: async () => {
       tables[Symbol.dispose]();
       closeSync(home);

@@ -17,13 +17,14 @@ import { LostNodes } from './lost-nodes.ts';
 import type { NetMachine } from './net-machine.ts';
 import type { NodeFacts } from './plan/context.ts';
 import { Directory, directoryOf } from './plan/directory.ts';
-import { NODE_NAMESPACE } from './plan/fragment.ts';
+import { type Fragments, NODE_NAMESPACE } from './plan/fragment.ts';
 import { bridgeDevice, hasIpv6 } from './plan/local.ts';
 import { type Plan, type PlanInput, publishesPorts } from './plan/plan.ts';
 import { ingressPortProblem, ingressPortsOf } from './plan/published/ingress.ts';
 import { loopbackPortsOf } from './plan/published/loopback.ts';
 import { isAddressReused, staleFlows } from './plan/stale-flows.ts';
 import { TaskAddresses } from './plan/state/task-addresses.ts';
+import { misdirectedFlows } from './plan/udp-frontends.ts';
 import { ProgramPorts } from './program-ports.ts';
 import type { PortProxy } from './proxy/port-proxy.ts';
 import { RepairPace } from './repair-pace.ts';
@@ -75,6 +76,7 @@ export class NetworkReconciler implements AsyncDisposable {
   #directory: Directory;
   /** The cluster state that the kernel was last changed to. */
   #reached: NetworkState | undefined;
+  #reachedFragments: Fragments = new Map();
   /** The failures of the last run, and the time since which every run has had failures. */
   #failures: readonly NamespaceFailure[] = [];
   #failingSinceMs: number | undefined;
@@ -286,7 +288,8 @@ export class NetworkReconciler implements AsyncDisposable {
   }
 
   /** Updates the DNS directory and deletes stale conntrack entries after a plan was applied. */
-  #follow({ cluster, sandboxes, locals }: PlanInput, { context, groups }: Plan): void {
+  #follow({ cluster, sandboxes, locals }: PlanInput, plan: Plan): void {
+    const { context, groups } = plan;
     const { mesh } = context;
     this.#directory = new Directory({
       groups: groups.byService,
@@ -297,7 +300,11 @@ export class NetworkReconciler implements AsyncDisposable {
     const before = this.#reached;
     this.#reached = cluster;
     this.#taskAddresses.moveTo(cluster?.endpoints ?? new Map());
-    void this.#modules.flows.remove(staleFlows(before, cluster, context, this.#taskAddresses));
+    void this.#modules.flows.remove([
+      ...staleFlows(before, cluster, context, this.#taskAddresses),
+      ...misdirectedFlows(this.#reachedFragments, plan, this.#plane.takeReplaced()),
+    ]);
+    this.#reachedFragments = plan.fragments;
     this.#lostNodes.follow(context);
   }
 }

@@ -4,6 +4,14 @@
  */
 export type FlowKind = 'all' | 'udp' | 'closed tcp' | 'ended' | 'lost';
 
+/** One direction of a connection tracking entry. */
+export interface Tuple {
+  readonly source: string;
+  readonly destination: string;
+  readonly sourcePort: number;
+  readonly destinationPort: number;
+}
+
 /** The firewall mark of connections that are being reset. It lies outside the marks of all instances. */
 export const RESET_MARK = 0x5b000000;
 

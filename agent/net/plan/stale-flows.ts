@@ -21,6 +21,17 @@ export interface StaleFlows {
   readonly namespace: NamespaceId;
   readonly kind: FlowKind;
   readonly addresses: ReadonlySet<string>;
+  /** With the kind `udp`: also the entries that lead from these frontends elsewhere than to their targets (udp-frontends.ts). */
+  readonly frontends?: UdpFrontends | undefined;
+}
+
+/** By address family, followed by the address, the port, or both. */
+export type UdpFrontends = ReadonlyMap<string, UdpFrontend>;
+
+export interface UdpFrontend {
+  readonly targets: ReadonlySet<string>;
+  /** The targets' port; undefined for a virtual address, which keeps the port. */
+  readonly port: number | undefined;
 }
 
 /**

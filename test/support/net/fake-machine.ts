@@ -137,6 +137,10 @@ export class FakeMachine implements NetMachine {
     return ['fd00:90::1'];
   }
 
+  allAddresses(): ReadonlySet<string> {
+    return new Set(['127.0.0.1', '10.90.0.1', 'fd00:90::1']);
+  }
+
   async forgetFlows(
     netns: string | undefined,
     protocol: string,

@@ -8,15 +8,15 @@ import { constants } from 'node:os';
 import { setImmediate as breathe } from 'node:timers/promises';
 import type { Clock } from '#proto/base/clock.ts';
 import { ipBytes, isIpv4, isIpv6 } from '#proto/base/ip.ts';
-import { atPort, type FlowKind, RESET_MARK, treatmentOf } from '#proto/types/flows.ts';
+import { atPort, type FlowKind, RESET_MARK, type Tuple, treatmentOf } from '#proto/types/flows.ts';
 import { inNetworkNamespace, rawSocket, SyscallError } from '../sys.ts';
 import { runProgram } from './net-program.ts';
 import { AF_NETLINK, attribute, errnoIn, netlinkMessage, SOCK_RAW_CLOEXEC } from './netlink.ts';
 import { readSetting } from './netns.ts';
-import { type ReplyTuple, sendSynAck } from './tcp-reset.ts';
+import { sendSynAck } from './tcp-reset.ts';
 
 /** The reply direction of a connection tracking entry. Its source is the task's address. */
-export interface Flow extends ReplyTuple {
+export interface Flow extends Tuple {
   readonly protocol: number;
   /** Only for TCP, such as `ESTABLISHED`. */
   readonly state?: string | undefined;
@@ -24,6 +24,16 @@ export interface Flow extends ReplyTuple {
   readonly zone: number;
   /** The kernel's id of the entry; undefined if it was not listed. */
   readonly id: number | undefined;
+}
+
+export interface ListedFlow extends Flow {
+  readonly original: Tuple;
+}
+
+/** Selects entries whatever address their replies come from. */
+export interface FlowFilter {
+  readonly families: readonly ('ipv4' | 'ipv6')[];
+  matches(flow: ListedFlow): boolean;
 }
 
 /** Arguments with which `conntrack` selects the entries. */
@@ -40,25 +50,33 @@ const ENTRIES_COUNTED_MAX = 50_000;
 const DELETIONS_AT_ONCE = 500;
 const RESETS_AT_ONCE = 100;
 
-/** Ends a network namespace's entries of one kind whose replies come from these addresses. Returns their number. */
+/**
+ * Ends a network namespace's entries of one kind whose replies come from these addresses, or that match `more`. Returns their
+ * number.
+ */
 export async function forgetFlows(
   netns: string | undefined,
   kind: FlowKind,
   addresses: ReadonlySet<string>,
   modules: { readonly clock: Pick<Clock, 'timer'> },
+  more?: FlowFilter,
 ): Promise<number> {
   // Skip namespaces without entries: listing reads a table that all namespaces share.
-  if (addresses.size === 0 || readSetting(netns, 'net/netfilter/nf_conntrack_count') === 0) return 0;
+  if (readSetting(netns, 'net/netfilter/nf_conntrack_count') === 0) return 0;
   let count = 0;
   for (const family of ['ipv4', 'ipv6'] as const) {
     const own = ofFamily(addresses, family);
-    if (own.length === 0) continue;
+    const hasMore = more?.families.includes(family) === true;
+    if (own.length === 0 && !hasMore) continue;
     const [first = ''] = own;
-    const filter = own.length === 1 && (isIpv4(first) || isIpv6(first)) ? ['-r', first] : [];
+    const filter = !hasMore && own.length === 1 && (isIpv4(first) || isIpv6(first)) ? ['-r', first] : [];
     const argv = ['conntrack', '-f', family, '-L', '-o', 'id', ...SELECTIONS[kind], ...filter] as const;
     const { stdout } = await runProgram(netns, [...argv], '', modules);
     const flows = parseFlows(stdout).filter(
-      ({ source, sourcePort }) => addresses.has(source) || addresses.has(atPort(source, sourcePort)),
+      (flow) =>
+        addresses.has(flow.source) ||
+        addresses.has(atPort(flow.source, flow.sourcePort)) ||
+        more?.matches(flow),
     );
     if (flows.length > 0) await endFlows(netns, kind, flows);
     count += flows.length;
@@ -119,21 +137,23 @@ function ofFamily(addresses: Iterable<string>, family: 'ipv4' | 'ipv6'): string[
 }
 
 /** Parses the output of `conntrack -L`; ignores entries without ports. */
-export function parseFlows(text: string): Flow[] {
-  const pattern = /^\w+\s+(\d+).*? src=.* src=(\S+) dst=(\S+) sport=(\d+) dport=(\d+)(.*)$/gm;
-  return [...text.matchAll(pattern)].map(
-    ([line, protocol, source = '', destination = '', from, to, rest = '']) => ({
-      protocol: Number(protocol),
-      state: /^tcp[\s\d]+([A-Z_]+)/.exec(line)?.[1],
-      mark: numberAfter(/ mark=(\d+)/, rest),
-      source,
-      destination,
-      sourcePort: Number(from),
-      destinationPort: Number(to),
-      zone: numberAfter(/ zone(?:-reply)?=(\d+)/, rest) ?? 0,
-      id: numberAfter(/ id=(\d+)/, rest),
-    }),
-  );
+export function parseFlows(text: string): ListedFlow[] {
+  const pattern =
+    /^\w+\s+(\d+).*? (src=\S+ dst=\S+ sport=\d+ dport=\d+).* (src=\S+ dst=\S+ sport=\d+ dport=\d+)(.*)$/gm;
+  return [...text.matchAll(pattern)].map(([line, protocol, original = '', reply = '', rest = '']) => ({
+    protocol: Number(protocol),
+    state: /^tcp[\s\d]+([A-Z_]+)/.exec(line)?.[1],
+    mark: numberAfter(/ mark=(\d+)/, rest),
+    ...parseTuple(reply),
+    original: parseTuple(original),
+    zone: numberAfter(/ zone(?:-reply)?=(\d+)/, rest) ?? 0,
+    id: numberAfter(/ id=(\d+)/, rest),
+  }));
+}
+
+function parseTuple(text: string): Tuple {
+  const [, source = '', , destination = '', , from, , to] = text.split(/[ =]/);
+  return { source, destination, sourcePort: Number(from), destinationPort: Number(to) };
 }
 
 function numberAfter(name: RegExp, text: string): number | undefined {

@@ -5,19 +5,13 @@
  * acknowledgment with which it responds to an unexpected SYN (RFC 5961, section 4). Connection tracking, also that of a router
  * on the way, takes a SYN-ACK for a retransmission: it translates it, and does not check its numbers.
  */
+
 import { closeSync } from 'node:fs';
 import { ipBytes, isIpv6 } from '#proto/base/ip.ts';
+import type { Tuple } from '#proto/types/flows.ts';
 import { rawSocket, SyscallError } from '../sys.ts';
 import { AF_INET, AF_INET6, SOCK_RAW_CLOEXEC } from './netlink.ts';
 import { socketAddress, socketAddress6 } from './procnet.ts';
-
-/** The addresses and ports of a server's packets. */
-export interface ReplyTuple {
-  readonly source: string;
-  readonly destination: string;
-  readonly sourcePort: number;
-  readonly destinationPort: number;
-}
 
 const [IPPROTO_TCP, IPPROTO_RAW] = [6, 255];
 const [SOL_SOCKET, SO_MARK] = [1, 36];
@@ -28,7 +22,7 @@ const HOPS = 64;
 const UNDELIVERED = ['ENETUNREACH', 'EHOSTUNREACH', 'EPERM', 'ENOBUFS'];
 
 /** Sends a SYN-ACK with a firewall mark in the server's name, in the current network namespace. */
-export function sendSynAck(reply: ReplyTuple, mark: number): void {
+export function sendSynAck(reply: Tuple, mark: number): void {
   const isV6 = isIpv6(reply.source);
   const socket = rawSocket.open(isV6 ? AF_INET6 : AF_INET, SOCK_RAW_CLOEXEC, IPPROTO_RAW);
   try {
@@ -43,7 +37,7 @@ export function sendSynAck(reply: ReplyTuple, mark: number): void {
 }
 
 /** The kernel fills in the length, id and checksum of an IPv4 header. */
-function synAck({ source, destination, sourcePort, destinationPort }: ReplyTuple): Buffer {
+function synAck({ source, destination, sourcePort, destinationPort }: Tuple): Buffer {
   const start = isIpv6(source)
     ? [0x60, 0, 0, 0, 0, TCP_BYTES, IPPROTO_TCP, HOPS]
     : [0x45, 0, 0, 0, 0, 0, 0, 0, HOPS, IPPROTO_TCP, 0, 0];
