@@ -7,6 +7,7 @@ import { isDead } from '#scheduler/slots.ts';
 import type { AddressUsage, Usage } from '../orchestrator/controller.ts';
 import type { StoreView } from '../store/view.ts';
 import { allocatedSubnet, isIpv4 } from './networks.ts';
+import { reservationsOn } from './reservations.ts';
 
 /**
  * The free addresses of all overlay networks. An address is free if no virtual IP, gateway, task that has not ended or container
@@ -38,8 +39,9 @@ function poolsOf(view: StoreView, usage: Usage): ReadonlyMap<NetworkId, AddressP
   };
   for (const network of view.networks.all()) {
     const subnet = allocatedSubnet(network);
-    if (subnet !== undefined)
-      pools.set(network.id, new AddressPool(network, subnet, fill, usage.addresses.of(network.id)));
+    if (subnet === undefined) continue;
+    const sources = { fill, reservations: () => reservationsOn(view, network.id) };
+    pools.set(network.id, new AddressPool(network, subnet, sources, usage.addresses.of(network.id)));
   }
   return pools;
 }
@@ -75,6 +77,13 @@ function tasksAllocatedSince(view: StoreView, version: number): Task[] {
   return view.tasks.drafted().filter((task) => task.version > version && isUnstarted(task));
 }
 
+interface PoolSources {
+  /** Called before each allocation. In all pools, marks as used the addresses that the usage counters lack. */
+  fill(): void;
+  /** Returns the reserved addresses by replica. Reads the slots of all services on the network, so it is called last. */
+  reservations(): ReadonlyMap<string, string>;
+}
+
 /**
  * The addresses of one network. Allocates them in ascending order and prefers addresses that no stored task has used,
  * because conntrack may still have entries for the task that had an address before.
@@ -83,18 +92,20 @@ export class AddressPool {
   readonly #subnet: Subnet;
   /** The part of the subnet from which addresses are chosen. */
   readonly #usable: Subnet;
-  readonly #fill: () => void;
+  readonly #sources: PoolSources;
   readonly #counted: AddressUsage | undefined;
   readonly #held = new Set<number>();
   /** Free addresses of tasks that have ended. */
   readonly #usedBefore = new Set<number>();
+  #reservedFor: ReadonlyMap<number | undefined, readonly string[]> | undefined;
+  /** The replicas that have taken an address in this plan, and so need their reservations no longer. */
+  readonly #served = new Set<string>();
   #newest: Task | undefined;
   /** Where the search for a free address begins: after the last one given out. */
   #next: number;
 
-  /** `fill` is called before each allocation. In all pools, it marks as used the addresses that the usage counters lack. */
-  constructor(network: Network, subnet: Subnet, fill: () => void, counted?: AddressUsage) {
-    this.#fill = fill;
+  constructor(network: Network, subnet: Subnet, sources: PoolSources, counted?: AddressUsage) {
+    this.#sources = sources;
     this.#counted = counted;
     const config = network.ipam?.find(isIpv4);
     this.#subnet = subnet;
@@ -119,11 +130,14 @@ export class AddressPool {
     this.#next = value + 1;
   }
 
-  /** Takes a free address and returns it with its prefix length; undefined if none is free. */
-  take(): string | undefined {
-    this.#fill();
-    const free = this.#find((address) => !this.#wasUsedBefore(address)) ?? this.#find(() => true);
+  /** Takes a free address and returns it with its prefix length; undefined if none is free. `replica` may take its own. */
+  take(replica?: string): string | undefined {
+    this.#sources.fill();
+    const free =
+      this.#find((address) => !this.#wasUsedBefore(address)) ??
+      this.#find((address) => !this.#isReserved(address, replica));
     if (free === undefined) return undefined;
+    if (replica !== undefined) this.#served.add(replica);
     this.#held.add(free);
     this.#next = free + 1;
     return this.#format(free);
@@ -131,10 +145,11 @@ export class AddressPool {
 
   /** Takes this address and returns it with its prefix length; undefined if it is in use or outside of the subnet. */
   takeRequested(text: string): string | undefined {
-    this.#fill();
+    this.#sources.fill();
     const address = parseCidrAddress(text);
     const { first, last } = this.#subnet;
     if (address === undefined || address < first || address > last || this.#isHeld(address)) return undefined;
+    if (this.#wasUsedBefore(address) && this.#isReserved(address)) return undefined;
     this.#held.add(address);
     return this.#format(address);
   }
@@ -144,7 +159,8 @@ export class AddressPool {
   }
 
   /** Frees an address returned by `take`. */
-  giveBack(address: string): void {
+  giveBack(address: string, replica?: string): void {
+    if (replica !== undefined) this.#served.delete(replica);
     const value = parseCidrAddress(address);
     if (value !== undefined) this.#held.delete(value);
   }
@@ -157,6 +173,16 @@ export class AddressPool {
 
   #isHeld(address: number): boolean {
     return this.#held.has(address) || (this.#counted?.isHeld(address) ?? false);
+  }
+
+  /** Whether a free address is reserved for other replicas than this one. */
+  #isReserved(address: number, replica?: string): boolean {
+    if (this.#reservedFor === undefined) {
+      const all = this.#sources.reservations();
+      this.#reservedFor = Map.groupBy(all.keys(), (owner) => parseCidrAddress(all.get(owner) as string));
+    }
+    const owners = this.#reservedFor.get(address)?.filter((owner) => !this.#served.has(owner)) ?? [];
+    return owners.length > 0 && !owners.some((owner) => owner === replica);
   }
 
   #wasUsedBefore(address: number): boolean {

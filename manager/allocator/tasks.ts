@@ -10,6 +10,7 @@ import { blockedTaskChange, type Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { AddressBook } from './address-book.ts';
 import { noFreeAddress, whyUnallocated } from './networks.ts';
+import { replicaOf } from './reservations.ts';
 import { whyNoEndpoint } from './services.ts';
 
 /**
@@ -59,9 +60,9 @@ class Attachments {
     const revision = this.#view.revision(task.serviceId, task.specVersion);
     const attached: NetworkAttachment[] = [];
     for (const config of revision?.task.networks ?? []) {
-      const attachment = this.#attachTo(config, service);
+      const attachment = this.#attachTo(config, service, task);
       if (typeof attachment === 'string') {
-        this.#giveBack(attached);
+        this.#giveBack(attached, task);
         return attachment;
       }
       attached.push(attachment);
@@ -90,7 +91,11 @@ class Attachments {
     return why ?? `service ${service.spec.name} has no endpoint yet`;
   }
 
-  #attachTo({ target, aliases }: NetworkAttachmentConfig, service: Service): NetworkAttachment | string {
+  #attachTo(
+    { target, aliases }: NetworkAttachmentConfig,
+    service: Service,
+    task: Task,
+  ): NetworkAttachment | string {
     const networkId = target as NetworkId;
     const network = this.#view.networks.get(networkId);
     if (network === undefined) return `network ${networkId} not found`;
@@ -98,12 +103,12 @@ class Attachments {
     if (!isOverlay(network)) return { networkId, addresses: [], ...named };
     const why = whyUnallocated(this.#view, network);
     if (why !== undefined) return why;
-    const address = this.#addresses.pool(networkId)?.take();
+    const address = this.#addresses.pool(networkId)?.take(replicaOf(task));
     return address === undefined ? noFreeAddress(network) : { networkId, addresses: [address], ...named };
   }
 
-  #giveBack(attached: readonly NetworkAttachment[]): void {
+  #giveBack(attached: readonly NetworkAttachment[], task: Task): void {
     for (const { networkId, addresses } of attached)
-      for (const address of addresses) this.#addresses.pool(networkId)?.giveBack(address);
+      for (const address of addresses) this.#addresses.pool(networkId)?.giveBack(address, replicaOf(task));
   }
 }

@@ -111,6 +111,41 @@ test('addresses: the network is full, an update completes all the same', (t) => 
   t.true(sim.running(web).every((task) => sim.imageOf(task) === 'web:2'));
 });
 
+/** Returns a full network on which `web` has one task, and further replicas of `other` wait. */
+function crowded(): { sim: SimulatedCluster; web: ServiceId; other: ServiceId } {
+  const { sim, web } = cluster(1, subnet('10.7.0.0/29'));
+  const task = { ...ATTACHED, container: { image: 'other:1' } };
+  const other = sim.service('other', { task, mode: { kind: 'replicated', replicas: 5 } });
+  sim.settle();
+  return { sim, web, other };
+}
+
+test('addresses: the network is full, a replica keeps its address through updates and crashes', (t) => {
+  const { sim, web, other } = crowded();
+  const before = addresses(sim, web);
+  for (let round = 2; round < 6; round++) {
+    sim.image(web, `web:${round}`);
+    sim.advance(60_000);
+    t.deepEqual(addresses(sim, web), before);
+    for (const task of sim.running(web)) sim.report(task, { state: TaskState.Failed });
+    sim.advance(60_000);
+    t.deepEqual(addresses(sim, web), before);
+  }
+  t.is(sim.running(other).length, 2);
+});
+
+test('addresses: a stopped service keeps its addresses, and a removed replica frees its own', (t) => {
+  const { sim, web, other } = crowded();
+  for (const on of [true, false]) {
+    sim.commit([{ kind: 'setStopped', serviceId: web, on }]);
+    sim.advance(60_000);
+    t.deepEqual([sim.running(web).length, sim.running(other).length], [on ? 0 : 1, 2]);
+  }
+  sim.scale(web, 0);
+  sim.advance(60_000);
+  t.is(sim.running(other).length, 3);
+});
+
 test('addresses: an address range is set, uses it without gateway and auxiliary addresses', (t) => {
   const config = { range: '10.7.0.8/29', gateway: '10.7.0.9', auxiliary: { printer: '10.7.0.11' } };
   const { sim, web } = cluster(2, subnet('10.7.0.0/24', config));
