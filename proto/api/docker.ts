@@ -145,6 +145,8 @@ export interface TaskJson extends Meta {
   };
   /** Only in Shoal: the task has changed a bound file of its project, which keeps its replica on the node. */
   readonly HasWrittenFiles?: true;
+  /** Only in Shoal, for a service with `shoal.traffic.check`: whether the task gets the service's connections. */
+  readonly GetsTraffic?: boolean;
   readonly JobIteration?: { readonly Index: number };
   readonly NetworksAttachments?: readonly {
     readonly Network: { readonly ID: string };

@@ -22,11 +22,36 @@ export function nodeOption(): Option {
 const STATES = ['running', 'starting'];
 
 /** Returns the id of a task of `SERVICE[.SLOT]`: running before starting before being stopped, and of these the lowest slot. */
-export async function chooseTask(
+export async function chooseTask(client: EngineClient, given: string, opts: ChoiceOpts): Promise<string> {
+  const [task] = await candidatesOf(client, given, opts);
+  return task.ID;
+}
+
+/** The task for a connection. `followsCheck`: it was chosen because it passes its service's traffic check. */
+export interface Server {
+  readonly taskId: string;
+  readonly followsCheck: boolean;
+}
+
+/** Like `chooseTask`, but a service's name alone leads only to a task that passes the traffic check, as in the cluster. */
+export async function chooseServer(client: EngineClient, name: string, opts: ChoiceOpts): Promise<Server> {
+  const tasks = await candidatesOf(client, name, opts);
+  const isNamed = name.includes('.') || opts.node !== undefined;
+  const followsCheck = !isNamed && tasks.some(({ GetsTraffic }) => GetsTraffic !== undefined);
+  const task = tasks.find(({ GetsTraffic }) => GetsTraffic) ?? (followsCheck ? undefined : tasks[0]);
+  if (task !== undefined) return { taskId: task.ID, followsCheck };
+  const choice = tasks[0].Slot ? `${name}.${tasks[0].Slot}` : '--node';
+  throw new ShoalError(
+    'UNAVAILABLE',
+    `no task of ${name} passes its traffic check: see "shoal service explain ${name}", or choose a task with ${choice}`,
+  );
+}
+
+async function candidatesOf(
   client: EngineClient,
   given: string,
   { node, index }: ChoiceOpts,
-): Promise<string> {
+): Promise<[TaskJson, ...TaskJson[]]> {
   const name = index ? `${given}.${index}` : given;
   const [, service, slot] = /^([^.]+)(?:\.([1-9]\d*))?$/.exec(name) ?? [];
   if (service === undefined)
@@ -35,12 +60,12 @@ export async function chooseTask(
   const tasks = await callApi(client, 'GET /tasks', { query: { filters } });
   const rank = ({ DesiredState, Status }: TaskJson): number =>
     /^(shutdown|remove)$/.test(DesiredState) ? STATES.length : STATES.indexOf(Status.State);
-  const [task] = tasks
+  const [first, ...others] = tasks
     .filter(
       ({ Slot, Status }) => STATES.includes(Status.State) && (slot === undefined || Slot === Number(slot)),
     )
     .sort((a, b) => rank(a) - rank(b) || (a.Slot ?? 0) - (b.Slot ?? 0) || a.ID.localeCompare(b.ID));
-  if (task !== undefined) return task.ID;
+  if (first !== undefined) return [first, ...others];
   const { Stopped } = await callApi(client, 'GET /services/{id}', { id: service });
   if (Stopped)
     throw new ShoalError('NOT_FOUND', `service ${service} is stopped: run "shoal start ${service}"`);

@@ -8,12 +8,15 @@ import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { printable } from '../printable.ts';
-import { type ChoiceOpts, chooseTask, nodeOption } from './choose.ts';
+import { CheckedConnections } from './checked-connections.ts';
+import { type ChoiceOpts, chooseServer, nodeOption, type Server } from './choose.ts';
 
 const LOOPBACK = '127.0.0.1';
 const PORT_MAX = 65_535;
 /** A manager relays no more for one user to one node. */
 const CONNECTIONS_MAX = 256;
+/** The default interval of traffic checks. */
+const CHECK_EVERY_MS = 2_000;
 
 interface Ports {
   readonly local: number;
@@ -29,7 +32,7 @@ export function addPortForward(service: Command): void {
     .action(async (name: string, pairs: string[], opts: ChoiceOpts, command: Command) => {
       const all = pairs.map(portsOf);
       const client = clientFor(command);
-      const choose = (): Promise<string> => chooseTask(client, name, opts);
+      const choose = (): Promise<Server> => chooseServer(client, name, opts);
       await choose();
       await Promise.all(all.map((ports) => serve(client, name, ports, choose)));
     });
@@ -49,16 +52,18 @@ async function serve(
   client: EngineClient,
   name: string,
   { local, remote }: Ports,
-  choose: () => Promise<string>,
+  choose: () => Promise<Server>,
 ): Promise<void> {
   const report = (error: unknown): void => console.error(printable(errorText(error), process.stderr));
+  const checked = new CheckedConnections(client, name, report);
   const forward = async (socket: Socket): Promise<void> => {
     const query = { port: String(remote) };
-    const taskId = await choose();
+    const { taskId, followsCheck } = await choose();
     const connection = await client.hijack(
       ...requestOf('POST /shoal/containers/{id}/connect', { id: taskId, query }),
     );
     splice(socket, connection);
+    if (followsCheck) checked.add(socket, taskId);
     // The loss of the node looks like the end of the connection. Another request tells them apart.
     connection.once(
       'close',
@@ -79,5 +84,6 @@ async function serve(
   console.log(
     `Forwarding ${LOOPBACK}:${(server.address() as AddressInfo).port} to port ${remote} of ${name}`,
   );
+  using _checks = setInterval(() => void checked.resetFailing(), CHECK_EVERY_MS);
   await once(server, 'close');
 }

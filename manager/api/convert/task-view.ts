@@ -6,6 +6,7 @@ import type { Network, Revision, Task, TaskStatus } from '#proto/types/objects.t
 import { type IpamConfig, isJob } from '#proto/types/specs.ts';
 import { taskStateName } from '#proto/types/states.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
+import { balancedAs, hasTrafficCheck } from '../../dispatcher/plan/rows.ts';
 import { shownErrorOf } from '../../orchestrator/explain/task-reason.ts';
 import { iterationOfTasks } from '../../orchestrator/schedules/iteration.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -30,8 +31,15 @@ export function taskView(view: StoreView, task: Task): TaskJson {
     DesiredState: taskStateName(task.desired),
     ...(attachments.length > 0 && { NetworksAttachments: attachments }),
     ...(task.status.hasWrittenFiles && { HasWrittenFiles: true }),
+    ...trafficView(view, task),
     Volumes: null,
   };
+}
+
+function trafficView({ services, nodes }: StoreView, task: Task): Pick<TaskJson, 'GetsTraffic'> {
+  const service = services.get(task.serviceId);
+  if (!hasTrafficCheck(service) && task.status.passesTraffic === undefined) return {};
+  return { GetsTraffic: balancedAs(task, task.nodeId && nodes.get(task.nodeId), service).active };
 }
 
 /** As in Docker, a job's slots are shown from 0, slot 0 is omitted, and `JobIteration` identifies the task's run. */
