@@ -36,6 +36,7 @@ import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinIm
 import { withCheckedContent } from './images/content.ts';
 import { checkImages } from './images/use.ts';
 import { findService } from './lookup.ts';
+import { checkRules, withRulesOnService } from './network-rules.ts';
 import { checkedOneOff, type OneOffRequest } from './one-offs.ts';
 import { refuseOverwrittenChange } from './pending-deployments.ts';
 import { refuseLostWrites } from './preparation/container-data.ts';
@@ -108,15 +109,16 @@ export class Services {
     const { store, random } = this.#modules;
     const view = store.view();
     const name = requested.name || randomName(random, (each) => view.services.byName(each) !== undefined);
-    const named = withAuth(withNetworkIds(view, { ...requested, name }), by.auth);
+    const named = withAuth(withNetworkIds(view, withRulesOnService({ ...requested, name })), by.auth);
     checkServiceSpec(named);
     this.#check(named);
     refuseTakenName(view, named.name);
+    const ofRules = checkRules(view, named);
     const id = newId<'service'>(random);
     const { spec: prepared, warnings } = await this.#prepared(id, undefined, named, by);
     const { spec, warnings: ofScale } = withAllowedScale(prepared);
     await this.#insert({ id, spec });
-    return { id, warnings: [...this.#specWarnings(id, spec), ...warnings, ...ofScale] };
+    return { id, warnings: [...this.#specWarnings(id, spec), ...ofRules, ...warnings, ...ofScale] };
   }
 
   /** Creates the job of a one-off task, with the image that the service's tasks have. Throws as create() does. */
@@ -164,12 +166,13 @@ export class Services {
         requested,
         by.pin?.caller,
       );
-    const named = withAuth(withNetworkIds(view, requested), auth);
+    const named = withAuth(withNetworkIds(view, withRulesOnService(requested)), auth);
     checkServiceSpec(named);
     checkChange(service.spec, named);
     expectVersion(service, version);
     this.#check(named, service.id);
     refuseSecondWriter(service, named);
+    const ofRules = checkRules(view, named, by);
     const { spec, warnings } = await this.#prepared(service.id, service, named, by);
     let ofWrite: Warnings = [];
     await this.#write(spec, service, async (expects) => {
@@ -190,7 +193,7 @@ export class Services {
     const ofStop = service.stopped
       ? [`service ${named.name} is stopped: the change takes effect with "shoal start ${named.name}"`]
       : [];
-    return [...this.#specWarnings(service.id, spec), ...warnings, ...ofWrite, ...ofStop];
+    return [...this.#specWarnings(service.id, spec), ...ofRules, ...warnings, ...ofWrite, ...ofStop];
   }
 
   /**

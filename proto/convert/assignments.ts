@@ -22,7 +22,7 @@ import type {
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
 import type { IngressSettings } from '../types/ingress/state.ts';
 import type { TaskLifecycle } from '../types/lifecycle.ts';
-import type { ClusterReach, Reach } from '../types/reach.ts';
+import type { ClusterReach, NetworkRules, Reach } from '../types/reach.ts';
 import { formatLoopbackPorts, LOOPBACK_PORTS, type LoopbackPort } from '../types/settings/loopback-ports.ts';
 import { portItems } from './common.ts';
 import { networkEncryption, networkSpec } from './network.ts';
@@ -85,6 +85,12 @@ const routePort = messageConverter<RoutePort, wire.RouteTargetPort>('route port'
   port: uint32,
 });
 
+const networkRules = messageConverter<NetworkRules, wire.NetworkRules>('network rules', {
+  allowFrom: optional(text),
+  allowTo: optional(text),
+  onlyRecords: optional(flag),
+});
+
 const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', {
   id: id<TaskId>(),
   serviceId: id<ServiceId>(),
@@ -121,6 +127,8 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
       hasMetadata: optional(flag),
       nodePorts: optional(optionalTextList),
       isClosed: optional(flag),
+      service: optional(text),
+      rules: optional(networkRules),
     }),
   ),
   released: flag,
@@ -198,6 +206,8 @@ const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
   oneOffOf: optional(text),
   names: optional(optionalList(serviceNames)),
   isRemoved: optional(flag),
+  countsAs: optional(text),
+  rules: optional(networkRules),
 });
 
 const routeTarget = messageConverter<RouteTarget, wire.RouteTarget>('route target', {

@@ -1,6 +1,7 @@
 import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
 import type { NetworkId, ServiceId, TaskId } from '../types/ids.ts';
+import { hasRules } from '../types/network-rules.ts';
 import type {
   Endpoint,
   JobResult,
@@ -102,9 +103,12 @@ const settingsFields = {
   networksForTasks: optional(flag),
 };
 
+/** An older node would read the labels, and let every connection pass. */
+const serviceLabels = since({ release: '0.7.0', what: 'the network rules of a service' }, textMap, hasRules);
+
 export const serviceSpec = messageConverter<ServiceSpec, wire.ServiceSpec>('service spec', {
   name: text,
-  labels: optional(textMap),
+  labels: optional(serviceLabels),
   task: taskSpec,
   ...settingsFields,
 });
@@ -219,7 +223,7 @@ export const revision = rowConverter<Revision, wire.Revision>('revision', {
   specVersion: uint64,
   task: taskSpec,
   serviceName: text,
-  serviceLabels: optional(textMap),
+  serviceLabels: optional(serviceLabels),
   ports: optional(portItems),
   number: optional(uint64),
   settings: optional(serviceSettings),

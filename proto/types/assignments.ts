@@ -3,7 +3,7 @@ import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, Task
 import type { IngressSettings } from './ingress/state.ts';
 import type { TaskLifecycle } from './lifecycle.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
-import type { ClusterReach, Reach } from './reach.ts';
+import type { ClusterReach, NetworkRules, Reach } from './reach.ts';
 import type { LoopbackPort } from './settings/loopback-ports.ts';
 import type { LabelMap, NetworkSpec } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
@@ -159,6 +159,9 @@ export interface ServiceInfo {
   readonly names?: readonly ServiceNames[];
   /** The service is removed, and its tasks are stopping. */
   readonly isRemoved?: boolean;
+  /** `Reach.service` of its tasks, if that is not `name`. */
+  readonly countsAs?: string;
+  readonly rules?: NetworkRules;
 }
 
 /** The DNS names of a service on one network that hold even while it has no task. */

@@ -15,6 +15,16 @@ export interface Reach {
   readonly nodePorts?: readonly string[];
   /** It reaches nothing outside the cluster, and resolves no outside names. */
   readonly isClosed?: boolean;
+  /** The full name by which rules know the task: that of its service, also for a one-off task or a `pre_start` hook. */
+  readonly service?: string;
+  readonly rules?: NetworkRules;
+}
+
+/** The labels `shoal.network.allow-from` and `allow-to`, with the full names of services. See network-rules.ts. */
+export interface NetworkRules {
+  readonly allowFrom?: string;
+  readonly allowTo?: string;
+  readonly onlyRecords?: boolean;
 }
 
 /** The settings of the cluster that also apply to containers outside services. */
@@ -27,6 +37,9 @@ export interface ClusterReach {
 
 /** The network of containers that name none. */
 export const DEFAULT_BRIDGE = 'bridge';
+
+/** The packets of these drivers' networks do not pass the node's rules for containers. */
+export const UNFILTERED_DRIVERS: readonly string[] = ['host', 'macvlan'];
 
 /** Stands for every port in a label or an exception. */
 export const ALL_PORTS = 'all';

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ALL_PORTS, type Reach } from '#proto/types/reach.ts';
+import { ALL_PORTS, type Reach, UNFILTERED_DRIVERS } from '#proto/types/reach.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { REACH_SETTINGS, SWARM_REACH_SETTINGS } from '#proto/types/settings/reach-table.ts';
 import type { TaskSpec } from '#proto/types/specs.ts';
@@ -8,8 +8,6 @@ import type { ContainerSummary, Containers } from '../../core/engine.ts';
 import type { Explain, TaskContext } from '../executor.ts';
 
 const RETRY_MS = 1_000;
-/** The packets of these drivers' networks do not pass the node's rules for containers. */
-const UNFILTERED_DRIVERS = ['host', 'macvlan'];
 
 export interface ContainerReachModules {
   readonly clock: Pick<Clock, 'sleep'>;
@@ -61,6 +59,7 @@ function whyUnenforceable({ networks, revision }: TaskContext, reach: Reach = {}
   const wayOut = reach.isClosed && (network ?? connectionOfNode(revision.task));
   if (wayOut)
     return `${wayOut} leads out of this trial cluster: remove it from the service, or run "shoal cluster update --label-add ${SWARM_REACH_SETTINGS.isTrialOpen.label}=true"`;
+  if (network && reach.rules) return `the network rules of the service cannot apply on ${network}`;
   if (network === undefined || reach.nodePorts === undefined) return undefined;
   return `${network} leads to all ports of the nodes: to allow that in a preview or trial, give the service the label ${REACH_SETTINGS.reachedNodePorts.label}=${ALL_PORTS}`;
 }

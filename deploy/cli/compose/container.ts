@@ -8,7 +8,7 @@ import { expandTemplate } from '#proto/types/task-template.ts';
 import { filled, given, type Compose as Json } from './json.ts';
 import type { ComposeHealthcheck, ComposeHook, ComposeService } from './model.ts';
 import { type ServiceContext, withStackLabel } from './project.ts';
-import { withoutRouteLabels } from './route-labels.ts';
+import { containerLabelsOf } from './route-labels.ts';
 import { readFile } from './secrets-and-configs.ts';
 import { compareText, readBytes, readInteger, readMode, readNanoseconds, splitOnce } from './values.ts';
 
@@ -16,7 +16,7 @@ import { compareText, readBytes, readInteger, readMode, readNanoseconds, splitOn
 export function containerOf(context: ServiceContext): Json {
   const { service, project } = context;
   return {
-    Labels: withStackLabel(project, withoutRouteLabels(service.labels)),
+    Labels: withStackLabel(project, containerLabelsOf(service.labels)),
     Command: entrypointOf(context),
     Args: filled(service.command),
     Hostname: service.hostname,

@@ -13,7 +13,7 @@ import {
   entryOf,
 } from './model.ts';
 import { imageNameOf, servicesOf } from './project.ts';
-import { withoutRouteLabels } from './route-labels.ts';
+import { containerLabelsOf, ruleLabelsOf } from './route-labels.ts';
 import { envFileItemsOf } from './variables/unset.ts';
 
 /* Turns the top-level `jobs` and the `pre_start` hooks into services with the mode `replicated-job`, before the translation. */
@@ -135,7 +135,7 @@ function hookOf(service: ComposeService, { per_replica: _, ...hook }: ComposePre
     ...{ platform, working_dir, secrets, configs, volumes_from },
     ...hook,
     environment: { ...service.environment, ...hook.environment },
-    labels: withoutRouteLabels(hook.labels),
+    labels: containerLabelsOf(hook.labels),
     network_mode,
     networks: Object.fromEntries(attachments),
     volumes: [...volumes, ...(hook.volumes ?? [])],
@@ -143,7 +143,7 @@ function hookOf(service: ComposeService, { per_replica: _, ...hook }: ComposePre
     restart: 'no',
     deploy: {
       ...AS_JOB,
-      labels: Object.fromEntries(labels),
+      labels: { ...Object.fromEntries(labels), ...ruleLabelsOf(service) },
       placement: given({ constraints: deploy?.placement?.constraints }),
       resources: given({ limits: deploy?.resources?.limits }),
     },

@@ -66,7 +66,7 @@ const SERVICE_KEYS: readonly Row[] = [
   ),
   translated(
     'labels',
-    'labels of the containers; those of the service are `deploy.labels`; [`shoal.http.*`](../guides/https.md) counts in both',
+    'labels of the containers; those of the service are `deploy.labels`; [`shoal.http.*`](../guides/https.md) and [network rules](../concepts/isolation.md#rules-of-a-service) count in both',
   ),
   translated('restart', '`unless-stopped` means `always`; for the default, see above'),
   asJobs(

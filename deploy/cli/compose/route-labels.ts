@@ -1,4 +1,5 @@
 import { ROUTE_FILES } from '#proto/types/ingress/files.ts';
+import { isRuleLabel } from '#proto/types/network-rules.ts';
 import {
   ROUTE_PREFIX,
   ROUTE_SETTINGS,
@@ -10,8 +11,8 @@ import { type ComposeModel, type ComposeService, entryOf } from './model.ts';
 import { objectNameOf, type ServiceContext, servicesOf } from './project.ts';
 
 /*
- * The labels of routes in a Compose file. They count under `labels`, too, where users of Compose have those of other
- * proxies.
+ * The labels of routes and of network rules in a Compose file. They count under `labels`, too, where users of Compose have those
+ * of other proxies.
  */
 
 type Section = 'secrets' | 'configs';
@@ -24,13 +25,23 @@ export function hasRouteLabels(service: ComposeService): boolean {
   return writtenLabels(service).length > 0;
 }
 
-export function withoutRouteLabels(labels: LabelMap = {}): LabelMap {
-  return Object.fromEntries(Object.entries(labels).filter(([label]) => !label.startsWith(ROUTE_PREFIX)));
+/** Returns the entries of `labels` that stay labels of the containers. */
+export function containerLabelsOf(labels: LabelMap = {}): LabelMap {
+  return Object.fromEntries(
+    Object.entries(labels).filter(([label]) => !label.startsWith(ROUTE_PREFIX) && !isRuleLabel(label)),
+  );
 }
 
-/** Returns the labels of a service's routes, as the cluster understands them. */
+/** Returns the labels with a service's network rules. */
+export function ruleLabelsOf({ labels, deploy }: ComposeService): LabelMap {
+  return Object.fromEntries(
+    Object.entries({ ...labels, ...deploy?.labels }).filter(([label]) => isRuleLabel(label)),
+  );
+}
+
+/** Returns the labels of a service's routes and network rules, as the cluster understands them. */
 export function routeLabelsOf(context: ServiceContext): LabelMap {
-  const written = writtenLabels(context.service);
+  const written = [...writtenLabels(context.service), ...Object.entries(ruleLabelsOf(context.service))];
   for (const [label, value] of written)
     if ((context.service.labels?.[label] ?? value) !== value)
       context.refuse(`labels.${label}`, 'has another value in deploy.labels: remove one of them');

@@ -22,6 +22,7 @@ import { mustMakeWay } from '../plan/conflicts.ts';
 import { withBackups } from './backups.ts';
 import { prepareExpiry } from './expiry.ts';
 import { withFirstStartSpared } from './lifecycle.ts';
+import { checkStackRules } from './network-rules.ts';
 import { prepareNetworks } from './networks.ts';
 import { asPreview } from './preview.ts';
 import { ownerOf, type StackRequest } from './request.ts';
@@ -71,6 +72,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   );
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
+  checkStackRules(draft, request, staying);
   warnOfJoiners(draft, services);
   checkPorts(draft, request.services, staying);
   checkNodePorts(draft, request);

@@ -3,10 +3,13 @@ import { projectOf } from '#proto/types/access/owners.ts';
 import { ownerKey } from '#proto/types/access/project.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
+import { hasRules } from '#proto/types/network-rules.ts';
 import type { Cluster, Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import { RULE_SETTINGS } from '#proto/types/settings/network-table.ts';
 import { settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { isTrial } from '#proto/types/trial.ts';
+import { namedServicesOf } from '../../orchestrator/policy/network-rules.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import type { StoreEvent, StoreView } from '../../store/view.ts';
 import { networksOfService } from './rows.ts';
@@ -14,6 +17,8 @@ import { networksOfService } from './rows.ts';
 /* Finds what one log entry changes of the results of reach.ts. `view` is the store after the entry. Pure. */
 
 export interface ReachChanges {
+  /** The services whose network rules may have changed. */
+  readonly services: readonly Service[];
   /** The tasks whose reach or zone may have changed. */
   readonly tasks: readonly Task[];
   /** `clusterReachOf` may have changed. */
@@ -35,6 +40,7 @@ export function reachChanges(events: readonly StoreEvent[], view: StoreView): Re
     ({ spec }) => named.has(spec.name) || named.has(settingsOf(spec).oneOffOf ?? ''),
   );
   return {
+    services,
     tasks: services.flatMap(({ id }) => view.tasks.byService(id)),
     hasNewSettings: events.some(changesSettings),
     peers: events.flatMap((event) => changedPeers(event, view)),
@@ -51,9 +57,26 @@ function concernsOf(event: StoreEvent, view: StoreView): Concerns | undefined {
     return (service) => ownerKeysOf(view, service).includes(event.id);
   if (event.table === 'stack' && !sameValue(event.previous?.preview, event.row?.preview))
     return (service) => stackOf(service) === event.id;
-  if (event.table !== 'service' || event.previous === undefined || event.row === undefined) return undefined;
+  if (
+    event.table === 'deployment' &&
+    event.previous?.status.result === event.row?.status.result &&
+    event.previous &&
+    event.row
+  )
+    return undefined;
+  if (event.table === 'deployment')
+    return (service) =>
+      hasRules(service.spec.labels) && stackOf(service) === (event.row ?? event.previous)?.stack;
+  if (event.table !== 'service') return undefined;
+  if (event.previous === undefined || event.row === undefined)
+    return dependsOnName((event.row ?? event.previous)?.spec.name ?? '');
   const isSame = sameValue(serviceFacts(event.previous), serviceFacts(event.row));
   return isSame ? undefined : ({ id }) => id === event.id;
+}
+
+/** Returns the test for the services whose rules change when a service of this name is created or removed. */
+function dependsOnName(name: string): Concerns {
+  return ({ spec }) => hasRules(spec.labels) && namedServicesOf(spec).some((each) => name.endsWith(each));
 }
 
 function trialFacts(cluster: Cluster | undefined): boolean[] {
@@ -62,7 +85,15 @@ function trialFacts(cluster: Cluster | undefined): boolean[] {
 
 function serviceFacts(service: Service): object {
   const { reachesMetadata, reachedNodePorts, oneOffOf } = settingsOf(service.spec);
-  return { reachesMetadata, reachedNodePorts, oneOffOf, stack: stackOf(service), of: service.isConfined };
+  const rules = Object.values(RULE_SETTINGS).map(({ label }) => service.spec.labels?.[label]);
+  return {
+    reachesMetadata,
+    reachedNodePorts,
+    oneOffOf,
+    rules,
+    stack: stackOf(service),
+    of: service.isConfined,
+  };
 }
 
 /** Returns the keys of the rows that decide who owns a service and its networks. */

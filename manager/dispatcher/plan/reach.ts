@@ -1,11 +1,18 @@
 import { exceptionOf, valuesOf } from '#proto/types/access/exceptions.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
-import type { AssignedTask, EndpointInfo, NetworkPeer, NodeSelf } from '#proto/types/assignments.ts';
+import type {
+  AssignedTask,
+  EndpointInfo,
+  NetworkPeer,
+  NodeSelf,
+  ServiceInfo,
+} from '#proto/types/assignments.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { DEFAULT_BRIDGE, onlyNodePorts, type Reach } from '#proto/types/reach.ts';
 import { settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { isTrial } from '#proto/types/trial.ts';
 import { type Holder, holderOf, isAdmitted } from '../../orchestrator/policy/admission.ts';
+import { networkRulesOf } from '../../orchestrator/policy/network-rules.ts';
 import type { StoreView } from '../../store/view.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
 
@@ -27,7 +34,19 @@ export function reachOf(view: StoreView, task: Task): Pick<AssignedTask, 'reach'
   const apartOn = (networks.length === 0 ? [undefined] : networks)
     .filter((network) => !isAdmitted(view, holder, network))
     .map((network) => network?.spec.name ?? DEFAULT_BRIDGE);
-  return { reach: { ...zoneOf(holder), ...(apartOn.length > 0 && { apartOn }), ...grantsOf(view, holder) } };
+  return {
+    reach: {
+      ...zoneOf(holder),
+      ...(apartOn.length > 0 && { apartOn }),
+      ...grantsOf(view, holder),
+      ...networkRulesOf(view, service),
+    },
+  };
+}
+
+export function serviceRulesOf(view: StoreView, row: Service): Pick<ServiceInfo, 'countsAs' | 'rules'> {
+  const { service, rules } = networkRulesOf(view, row);
+  return { ...(service && service !== row.spec.name && { countsAs: service }), ...(rules && { rules }) };
 }
 
 function grantsOf({ cluster }: StoreView, { exceptions, isConfined, preview, spec }: Holder): Reach {

@@ -47,7 +47,7 @@ import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { hasRoutes, isPeer } from '../../store/row-tables.ts';
 import type { StoreView } from '../../store/view.ts';
 import { routeLabelsOf, routeTargetOf } from './ingress/rows.ts';
-import { endpointZoneOf } from './reach.ts';
+import { endpointZoneOf, serviceRulesOf } from './reach.ts';
 import { namesOf } from './service-names.ts';
 
 /*
@@ -229,6 +229,7 @@ export function serviceInfo(view: StoreView, service: Service): ServiceInfo | un
     endpoint,
     createdAtMs,
     ...namesOf(view, service),
+    ...serviceRulesOf(view, service),
     ...(service.pendingDelete && { isRemoved: true }),
     ...(affinity === 'client' && { clientAffinity: true }),
     ...(prefer === 'local' && { preferLocal: true }),

@@ -82,8 +82,9 @@ export function changedRows(batch: EventBatch, view: StoreView): ChangedRow[] {
 }
 
 function reachTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
-  const { tasks, hasNewSettings, peers } = reachChanges(events, view);
+  const { services, tasks, hasNewSettings, peers } = reachChanges(events, view);
   return [
+    ...serviceRows(services),
     ...tasks.flatMap((task) => [
       ...ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),
       ...endpointScopes([task], view).map((scope) => ({ scope, topic: 'endpoints', id: task.id }) as const),

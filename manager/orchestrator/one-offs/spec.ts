@@ -11,6 +11,7 @@ import type {
 } from '#proto/types/specs.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hostServiceOf } from '../dependencies/joins.ts';
+import { networkRulesOf } from '../policy/network-rules.ts';
 import { isDerivedVolume } from '../volumes/derived.ts';
 import { type AccessFacts, dataAccessOf } from './data-access.ts';
 
@@ -64,6 +65,7 @@ export function oneOffOf(
         [SERVICE_SETTINGS.oneOffOf.label]: name,
         ...(overlaps && { [SERVICE_SETTINGS.oneOffOverlaps.label]: 'true' }),
         ...joinLabelsOf(view, service),
+        ...ruleLabelsOf(view, service),
       },
       task: taskOf(task, { ...container, ...(mounts && { mounts }) }),
       mode: { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 },
@@ -81,6 +83,16 @@ function joinLabelsOf(view: StoreView, { spec }: Service): LabelMap {
   return {
     [SERVICE_SETTINGS.joins.label]: hostServiceOf(view, settings)?.spec.name ?? settings.joins.service,
     [SERVICE_SETTINGS.joinedNamespaces.label]: settings.joinedNamespaces.join(),
+  };
+}
+
+/** The task follows the rules of its service. These copies hold if it outlives the service. */
+function ruleLabelsOf(view: StoreView, service: Service): LabelMap {
+  const { allowFrom, allowTo, onlyRecords } = networkRulesOf(view, service).rules ?? {};
+  return {
+    ...(allowFrom && { [SERVICE_SETTINGS.allowFrom.label]: allowFrom }),
+    ...(allowTo && { [SERVICE_SETTINGS.allowTo.label]: allowTo }),
+    ...(onlyRecords && { [SERVICE_SETTINGS.enforcesRules.label]: 'false' }),
   };
 }
 

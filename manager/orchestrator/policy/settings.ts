@@ -35,6 +35,10 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   prefer: allowed,
   drainMs: allowed,
   proxyProtocol: allowed,
+  // They only take away from what the project's tasks reach.
+  allowFrom: allowed,
+  allowTo: allowed,
+  enforcesRules: allowed,
   nameRules: allowed,
   loopbackPorts: owned('ports'),
   reachesMetadata: rule('needs `metadata`', (text) =>

@@ -22,7 +22,7 @@ const SHOWN: ReadonlySet<string> = new Set([
   ...labelsOf(
     SERVICE_SETTINGS,
     ['affinity', 'prefer', 'drainMs', 'proxyProtocol', 'nameRules', 'loopbackPorts'],
-    ['reachesMetadata', 'reachedNodePorts'],
+    ['reachesMetadata', 'reachedNodePorts', 'allowFrom', 'allowTo', 'enforcesRules'],
     ['strategy', 'placeWith', 'placeApartFrom', 'rebalance', 'placementLoad'],
     ['sharesVolumes', 'followsHostFolders', 'hostFolderNode'],
     ['updateDeadlineMs', 'makesRoom', 'canaryTasks', 'canaryHoldMs', 'canaryPercent'],

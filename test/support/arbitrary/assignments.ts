@@ -10,6 +10,7 @@ import type {
   ServiceInfo,
 } from '#proto/types/assignments.ts';
 import type { IngressSettings } from '#proto/types/ingress/state.ts';
+import type { NetworkRules } from '#proto/types/reach.ts';
 import { LOOPBACK_PORTS } from '#proto/types/settings/loopback-ports.ts';
 import type { WireguardSettings } from '#proto/types/wireguard.ts';
 import fc from '#test/support/fast-check.ts';
@@ -79,6 +80,7 @@ const assignedTask = object<AssignedTask>(
     reach: fc.constantFrom(
       {},
       { zone: 'a', apartOn: ['b'], hasMetadata: true, nodePorts: [], isClosed: true },
+      { service: 'a', rules: { allowFrom: 'none', allowTo: 'b:80', onlyRecords: true } },
     ),
     lifecycle: fc.constantFrom(
       {},
@@ -173,6 +175,8 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
           stack: text,
           oneOffOf: text,
           isRemoved: flag,
+          countsAs: text,
+          rules: object<NetworkRules>({}, { allowFrom: text, allowTo: text, onlyRecords: flag }),
           names: shortList(
             object({ networkId: anyId<'network'>(), aliases: texts, arePrivate: flag, reserved: texts }, {}),
           ),

@@ -35,7 +35,8 @@ async function running(wanted: Wanted, ...more: Change[]) {
   const after = async (...changes: Change[]) => {
     if (changes.length > 0) await at.store.update({ changes });
     node.next();
-    return node.known.tasks.get(id)?.reach;
+    const { service: _, ...reach } = node.known.tasks.get(id)?.reach ?? {};
+    return reach;
   };
   return { id, node, after, [Symbol.asyncDispose]: () => at[Symbol.asyncDispose]() };
 }
@@ -106,4 +107,31 @@ test('reach: nodes learn the ports at which others serve routes, from the first 
   t.is(ports(), undefined);
   await web.after(put('web', { labels: { 'shoal.http.host': 'shop.test' } }));
   t.deepEqual(ports(), ['80', '443']);
+});
+
+const FROM = 'shoal.network.allow-from';
+const IN_SHOP = { [STACK_LABEL]: 'shop' };
+
+test("rules: a short name means the stack's service, and another only while the stack has none", async (t) => {
+  const wanted = { labels: { ...IN_SHOP, [FROM]: 'db:80, 10.0.0.1' }, networks: ['net'] };
+  await using web = await running(wanted, createOverlay('net'));
+  t.deepEqual((await web.after()).rules, { allowFrom: 'shop_db:80, 10.0.0.1' });
+  t.deepEqual((await web.after(put('db', {}))).rules, { allowFrom: 'db:80, 10.0.0.1' });
+  const own = { allowFrom: 'shop_db:80, 10.0.0.1' };
+  t.deepEqual((await web.after(put('shop_db', { labels: IN_SHOP }))).rules, own);
+  t.is((await web.after(put('web', { networks: ['net'] }))).rules, undefined);
+});
+
+test("rules: a preview's names never mean the services of production", async (t) => {
+  const labels = { [STACK_LABEL]: 'shop-x', [FROM]: 'shop_db, proxy' };
+  const others = ['shop_db', 'shop-x_db', 'proxy'].map((name) => put(name, {}));
+  await using web = await running({ labels }, PREVIEW, ...others);
+  t.deepEqual((await web.after()).rules, { allowFrom: 'shop-x_db, shop-x_proxy' });
+});
+
+test('rules: a one-off task counts as its service, and follows a change of its rules', async (t) => {
+  await using run = await running({ labels: { 'shoal.one-off-of': 'app' } }, put('app', {}));
+  const { rules } = await run.after(put('app', { labels: { 'shoal.network.enforce': 'false' } }));
+  t.deepEqual(rules, { allowFrom: 'none', allowTo: 'none', onlyRecords: true });
+  t.is(run.node.known.tasks.get(run.id)?.reach?.service, 'app');
 });
