@@ -85,6 +85,18 @@ export const NAMED_BY_REFERENCE: Readonly<Record<string, Rule>> = {
     mounts.some((mount) => mount.kind === 'tmpfs' && isWithin(subject, mount.target)) &&
     ((kind === 'writable' && expected === 'no') || (kind === 'file' && expected === undefined)),
 
+  '`post_start` runs after each start': ({ subject, expected, found }, { name }, { steps }) => {
+    const crashes = steps.filter(({ crashed }) => crashed?.name === name).length;
+    const [once = '', ...others] = valuesOf(expected);
+    const allowed = Array.from({ length: crashes + 1 }, (_, at) => once.repeat(at + 1));
+    const runs = valuesOf(found);
+    return (
+      subject === 'post_start' &&
+      runs.length === others.length + 1 &&
+      runs.every((each) => allowed.includes(each))
+    );
+  },
+
   'An incomplete checkout deletes nothing': ({ kind, subject, expected }, service, past) => {
     const path = projectPathOf(service, subject) ?? '';
     const wasSent = past.steps.some(({ files }) => path in files);

@@ -9,6 +9,7 @@ import type { ProgramEvent } from './engines/witness.ts';
 import { type Facts, factsOf } from './facts.ts';
 import { containerNameOf, filesOf } from './generator/compose-file.ts';
 import {
+  crashesBesideWriter,
   type History,
   projectNameOf,
   publishedPortOf,
@@ -78,12 +79,15 @@ export class ProjectRun implements AsyncDisposable {
     }
   }
 
-  /** Only an impatient health check may fail the command. It is then repeated at once, and again after the slow starts. */
+  /**
+   * Only an impatient health check, or a crash that counts as a cut first start, may fail the command. It is then repeated at once,
+   * and again after the slow starts.
+   */
   async #deploy(step: Step): Promise<void> {
     await this.#checkOut(filesOf(this.#history, step));
     const slow = slowServicesOf(this.#history, step);
     const impatient = slow.filter(({ slowStart }) => slowStart === 'impatient').map(({ name }) => name);
-    const mayFail = impatient.length > 0;
+    const mayFail = impatient.length > 0 || crashesBesideWriter(this.#history, step);
     const hasSucceeded = (await this.#up()) || (mayFail && (await this.#up()));
     for (const { name: service } of slow)
       this.#engine.witness.record(this.#checkout.name, { service, name: 'release', facts: '' });

@@ -94,6 +94,17 @@ export function slowServicesOf(history: History, step: Step): Service[] {
   return step.services.filter((service) => service.slowStart && firstStepOf(history, service) === step);
 }
 
+/** Whether a new server crashes while other services may write the first files of data that it mounts for writing. */
+export function crashesBesideWriter(history: History, step: Step): boolean {
+  const writtenBy = ({ mounts }: Service): string[] =>
+    mounts.flatMap(({ kind, source, isReadOnly }) => (source && !isReadOnly ? `${kind}/${source}` : []));
+  const share = (a: Service, b: Service): boolean =>
+    writtenBy(a).some((own) => writtenBy(b).some((other) => isWithin(own, other) || isWithin(other, own)));
+  return serversOf(step)
+    .filter((server) => server.failsFirst && firstStepOf(history, server) === step)
+    .some((server) => step.services.some((other) => other !== server && share(server, other)));
+}
+
 /** Whether a service is the named one, or starts only after it. */
 export function startsAfter(project: Project, service: Service, name: string): boolean {
   const needed = project.services.filter(
