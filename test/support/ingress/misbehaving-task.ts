@@ -31,6 +31,7 @@ export const BEHAVIOURS = {
   hangs: () => undefined,
   'hangs-in-body': (socket) => socket.write(HALF),
   'hangs-in-chunks': (socket) => socket.write(FIRST_CHUNK),
+  'hangs-in-unsized-body': (socket) => socket.write(`${OK}\r\nthe`),
   'answers-in-chunks': (socket) => socket.write(`${FIRST_CHUNK}d\r\n whole answer\r\n0\r\n\r\n`),
   'answers-early': (socket) => socket.end(WHOLE.replace(OK, `${OK}connection: close\r\n`)),
   'sends-long-head': (socket) => socket.end(`${OK}long: ${'x'.repeat(300_000)}\r\n\r\n`),

@@ -97,7 +97,7 @@ const CELLS = Object.entries(CLIENTS).flatMap(([client, send]) =>
 /** HAProxy may see the end of a connection together with the head, and then sends none of it. */
 const CUT: readonly Outcome[] = ['cut', 502];
 /** HAProxy takes any end of the connection for the end of a body that has neither length nor chunks. */
-const OUTCOMES: Readonly<Record<Exclude<BehaviourName, 'resets-in-unsized-body'>, readonly Outcome[]>> = {
+const OUTCOMES: Readonly<Record<Exclude<BehaviourName, `${string}-in-unsized-body`>, readonly Outcome[]>> = {
   answers: [200],
   'closes-before-head': [502],
   'resets-before-head': [502],
