@@ -18,6 +18,9 @@ export function causesNeededBy(record: SandboxRecord, locals: Wanted['locals']):
     ...(reach ? [`reach:${containerId}`] : []),
     ...(reach?.nodePorts ? ['peer-ports'] : []),
     ...(reach?.apartOn ? ['zones', ...attachments.map(({ networkId }) => `zones:${networkId}`)] : []),
+    ...(reach?.rules
+      ? ['rules', 'rules:ports', ...attachments.map(({ networkId }) => `rules:${networkId}`)]
+      : []),
     ...(isBridged || slot !== undefined ? ['node'] : []),
     ...(mesh || routedService !== undefined ? ['mesh'] : []),
   ];

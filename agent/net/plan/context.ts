@@ -1,4 +1,5 @@
 import { parseAddress, withoutPrefixLength } from '#proto/base/ip.ts';
+import { memoize } from '#proto/base/memoize.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { meshNodeAddress, tunnelAddress, vtepMac } from '#proto/types/mesh.ts';
 import type { WireguardSettings } from '#proto/types/wireguard.ts';
@@ -110,6 +111,8 @@ export interface PlanContext extends ChosenPeers {
   readonly allowedPorts: readonly string[];
   /** Those that the cluster adds to the known ones. */
   readonly metadataAddresses: readonly string[];
+  /** A container of the node, or a service that it knows, has network rules. */
+  readonly hasRules?: true;
   readonly mesh?: MeshContext;
   /** By network id. */
   readonly routers: Readonly<Record<string, RouterContext>>;
@@ -124,6 +127,8 @@ export function planContextOf(
   ipv6 = false,
 ): PlanContext {
   const mesh = meshOf(facts, cluster);
+  const own = [...sandboxes];
+  const hasRules = own.some(({ reach }) => reach?.rules) || (cluster && anyHasRules(cluster.services));
   const now: PlanContext = {
     names: facts.names,
     netnsDir: facts.netnsDir,
@@ -136,14 +141,19 @@ export function planContextOf(
     openIngressPorts: facts.openIngressPorts ?? [],
     allowedPorts: facts.allowedPorts ?? [],
     metadataAddresses: cluster?.self.reach?.metadataAddresses ?? [],
+    ...(hasRules && { hasRules: true }),
     ...(mesh === undefined ? {} : { mesh }),
-    routers: mesh === undefined ? {} : routersOf(facts, cluster, sandboxes),
+    routers: mesh === undefined ? {} : routersOf(facts, cluster, own),
     ...(mesh === undefined || cluster === undefined
       ? { peers: {}, displaced: [] }
       : choosePeers(cluster, { dataPathAddr: mesh.local, addresses: facts.addresses })),
   };
   return JSON.stringify(now) === JSON.stringify(before) ? (before as PlanContext) : now;
 }
+
+const anyHasRules = memoize(new WeakMap<NetworkState['services'], boolean>(), (services) =>
+  services.values().some(({ rules }) => rules !== undefined),
+);
 
 export function meshOf(facts: NodeFacts, cluster: NetworkState | undefined): MeshContext | undefined {
   if (cluster === undefined || facts.dataPathAddr === undefined) return undefined;

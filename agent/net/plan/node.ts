@@ -22,6 +22,7 @@ import { proxiedChain } from './published/proxied.ts';
 import { HALF_CLOSED_SETTING, shortEntryChains, timeoutsOf } from './published/timeouts.ts';
 import { bridgeTable, reachChains } from './reach/rules.ts';
 import { repeatedChain } from './repeated-chain.ts';
+import { bridgeRulesBase, nodeRulesBase } from './rules/base.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
@@ -51,6 +52,7 @@ export function nodeTables(
   const base =
     nodeTable(context) +
     reachChains(context, 'ip') +
+    nodeRulesBase(context, 'ip') +
     encryptedChains(context) +
     wireguardChains(context) +
     allowedPortsChain(context) +
@@ -58,8 +60,10 @@ export function nodeTables(
     ingressOutputChain(context) +
     shortEntryChains(context, 'ip') +
     resetChains(context);
-  const isolatesIpv6 = context.apart.ipv6 && !context.lacks.includes('ipv6');
-  const ofBridges = context.lacks.includes('bridge') ? {} : { bridgeBase: bridgeTable(context) };
+  const isolatesIpv6 = (context.apart.ipv6 || context.hasRules) && !context.lacks.includes('ipv6');
+  const ofBridges = context.lacks.includes('bridge')
+    ? {}
+    : { bridgeBase: bridgeTable(context) + bridgeRulesBase(context) };
   if (!context.ipv6 && !isolatesIpv6) return { base, ...ofBridges };
   return {
     base,
@@ -67,6 +71,7 @@ export function nodeTables(
     base6:
       nodeTable6(context) +
       reachChains(context, 'ip6') +
+      nodeRulesBase(context, 'ip6') +
       ingressMarkChain(context) +
       shortEntryChains(context, 'ip6') +
       resetChains(context),

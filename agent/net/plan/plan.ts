@@ -11,6 +11,9 @@ import type { ProxyListeners } from './published/proxied.ts';
 import { isApart, peerPortsFragment, reachFragment } from './reach/elements.ts';
 import { bridgeZonesFragment, routerZonesFragment } from './reach/zones.ts';
 import { routerFragment } from './router.ts';
+import { localRulesFragment, type ResolvedHosts } from './rules/local.ts';
+import { overlayRulesFragment } from './rules/overlay.ts';
+import { publishedRulesFragment } from './rules/published.ts';
 import { isUnspecifiedAddress, sandboxFragment } from './sandbox.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
 import { type ServiceGroups, serviceGroupsOf } from './state/service-groups.ts';
@@ -24,6 +27,7 @@ export interface PlanInput {
   readonly sandboxes: ReadonlyMap<string, SandboxRecord>;
   readonly locals: ReadonlyMap<string, LocalNetwork>;
   readonly listeners?: ProxyListeners;
+  readonly resolved?: ResolvedHosts;
 }
 
 /** The wanted data plane. If the inputs of a fragment are the same objects as before, the fragment is reused. */
@@ -78,6 +82,7 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
     );
   }
   planReach(cache, context, input);
+  if (context.hasRules) planRules(cache, context, input);
   const busy = facts.busyLoopbackPorts ?? [];
   const loopback = chooseLoopbackPorts({ context, cluster, groups: groups.byService, sandboxes, busy });
   const chosen = loopback.published.flatMap(({ group, port }) => [group, port]);
@@ -122,6 +127,24 @@ function planReach(
   for (const router of Object.values(context.routers).filter(({ id }) => divided.has(id)))
     cache.add(`zones:${router.id}`, [context, cluster?.endpoints, ...all], () =>
       routerZonesFragment(context, router, { sandboxes: all, endpoints: cluster?.endpoints.values() ?? [] }),
+    );
+}
+
+/** Adds the fragments for the rules of services. */
+function planRules(cache: FragmentCache, context: PlanContext, input: PlanInput): void {
+  const { cluster, locals, resolved, listeners = {} } = input;
+  const { services, endpoints } = cluster ?? {};
+  const sandboxes = [...input.sandboxes.values()];
+  const common = [context, ...sandboxes, ...locals.values()];
+  cache.add('rules', [resolved, ...common], () =>
+    localRulesFragment(context, { locals, sandboxes, resolved }),
+  );
+  cache.add('rules:ports', [services, JSON.stringify(listeners), ...common], () =>
+    publishedRulesFragment(context, { services, locals, sandboxes, listeners }),
+  );
+  for (const router of Object.values(context.routers))
+    cache.add(`rules:${router.id}`, [services, endpoints, ...common], () =>
+      overlayRulesFragment(context, router, { cluster, sandboxes }),
     );
 }
 

@@ -9,6 +9,7 @@ import { ROUTER_DEVICE } from './node.ts';
 import { HALF_CLOSED_SETTING } from './published/timeouts.ts';
 import { zoneChains } from './reach/rules.ts';
 import { repeatedChain } from './repeated-chain.ts';
+import { routerRulesBase } from './rules/base.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 
@@ -63,6 +64,8 @@ const ROUTER_SETTINGS = {
   'net/ipv4/conf/default/rp_filter': 1,
   'net/ipv4/conf/all/send_redirects': 0,
   'net/ipv4/conf/default/send_redirects': 0,
+  // Without a limit for each client, so that every refused datagram gets its error.
+  'net/ipv4/icmp_ratelimit': 0,
   'net/ipv6/conf/default/disable_ipv6': 1,
   'net/netfilter/nf_conntrack_tcp_be_liberal': 1,
   'net/netfilter/nf_conntrack_tcp_timeout_time_wait': 10,
@@ -77,6 +80,7 @@ const ROUTER_SETTINGS6 = {
   'net/ipv6/conf/default/accept_dad': 0,
   'net/ipv6/conf/default/accept_ra': 0,
   'net/ipv6/conf/all/forwarding': 1,
+  'net/ipv6/icmp/ratelimit': 0,
 };
 
 function routerTable(context: PlanContext, family: Family, gateway: string): string {
@@ -96,5 +100,5 @@ function routerTable(context: PlanContext, family: Family, gateway: string): str
     ${resetShut(context, family)}
     ct state invalid drop
     goto zones
-  }${resetChains(context)}`;
+  }${routerRulesBase(context, family)}${resetChains(context)}`;
 }

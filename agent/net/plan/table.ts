@@ -5,11 +5,13 @@ export type Family = 'ip' | 'ip6';
 /** Address family of a table. There is one table for IPv4 and, if needed, others with the same name. */
 export type TableFamily = Family | 'bridge';
 
-/** A chain that gets the new connections to one virtual address or published port. */
+/** A chain that gets the new connections to one virtual address or published port, or that has `rules`. */
 export interface Chain {
   readonly name: string;
   /** Undefined if the service has no task that gets connections. */
   readonly to: Destinations | undefined;
+  /** Rules in place of `to`. They may lead only to chains of the table's fixed part. */
+  readonly rules?: readonly string[];
   /** `ip` by default. */
   readonly family?: Family;
 }
@@ -135,7 +137,8 @@ export function changedChains(before: TableContents, after: TableContents): read
     elements.size === after.elements.length &&
     after.elements.every((one) => elements.has(formatElement(one)));
   if (!sameChains || !sameElements) return undefined;
-  return after.chains.filter((chain) => !sameRules(old.get(chainKey(chain)), chain));
+  const changed = after.chains.filter((chain) => !sameRules(old.get(chainKey(chain)), chain));
+  return changed.some(({ rules }) => rules !== undefined) ? undefined : changed;
 }
 
 /** Whether two elements have the same key. An incremental change would silently keep only one of them. */
@@ -147,8 +150,8 @@ function sameRules(a: Chain | undefined, b: Chain): boolean {
   return a !== undefined && rulesOf(a).join() === rulesOf(b).join();
 }
 
-function rulesOf({ to }: Chain): string[] {
-  return to === undefined ? [] : [dnatRule(to)];
+function rulesOf({ to, rules = [] }: Chain): readonly string[] {
+  return to === undefined ? rules : [dnatRule(to)];
 }
 
 function chainCommands(table: string, chain: Chain): string[] {

@@ -7,6 +7,7 @@ import http from 'node:http';
 import net from 'node:net';
 import packet from 'dns-packet';
 import * as echo from './echo.ts';
+import * as names from './names.ts';
 
 export interface LoadReport {
   readonly answered: number;
@@ -18,7 +19,20 @@ export interface LoadReport {
 /** Time limit for expected answers; tests that expect none use a shorter one. */
 const ANSWER_MS_MAX = 60_000;
 
-const verbs = { serve, listenAt, ask, askAgain, askUdp, askDns, startLoad, stopLoad, flood, reset, ...echo };
+const verbs = {
+  serve,
+  listenAt,
+  ask,
+  askAgain,
+  askUdp,
+  askDns,
+  startLoad,
+  stopLoad,
+  flood,
+  reset,
+  ...echo,
+  ...names,
+};
 export type ProbeCalls = typeof verbs;
 
 let server: http.Server | undefined;

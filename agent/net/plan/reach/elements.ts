@@ -24,7 +24,8 @@ interface Source {
 
 /** Plans the limits and grants of one container in the node's tables. */
 export function reachFragment(context: PlanContext, locals: Locals, sandbox: SandboxRecord): Fragment {
-  const { hasMetadata, nodePorts, isClosed } = sandbox.reach ?? {};
+  const { hasMetadata, nodePorts, isClosed, rules } = sandbox.reach ?? {};
+  const isLimited = nodePorts !== undefined || (rules?.allowTo !== undefined && !rules.onlyRecords);
   const bridged = sandbox.attachments.filter((on) => locals.get(on.networkId)?.driver === 'bridge');
   const exit = gatewayAddressOf(context.mesh, sandbox);
   const sources: Source[] = [
@@ -38,8 +39,8 @@ export function reachFragment(context: PlanContext, locals: Locals, sandbox: San
     ...(isClosed ? [{ set: 'closed', key: range, family }] : []),
     ...ports.map((port) => ({ set: 'granted', key: `${address} . ${port}`, family })),
   ]);
-  const pinned = bridged.filter((on) => nodePorts || isClosed || isApart(sandbox, locals.get(on.networkId)));
-  const items = nodePorts && meshAddressOf(context.mesh, sandbox) ? [withoutIpv6(sandbox)] : [];
+  const pinned = bridged.filter((on) => isLimited || isClosed || isApart(sandbox, locals.get(on.networkId)));
+  const items = isLimited && meshAddressOf(context.mesh, sandbox) ? [withoutIpv6(sandbox)] : [];
   const pins = context.lacks.includes('bridge') ? [] : pinned.flatMap((on) => pinElements(sandbox, on));
   return new Map([[NODE_NAMESPACE, fragmentPart({ items, elements: [...elements, ...pins] })]]);
 }
