@@ -1,3 +1,4 @@
+import type { NodeRefusals } from '#proto/api/network.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import { atPort } from '#proto/types/flows.ts';
@@ -327,6 +328,10 @@ export class LinuxNodeNetwork implements NodeNetwork {
     return countByTask(group, this.#wanted.sandboxes, context, (namespace, addresses) =>
       this.#modules.machine.countConnections(netnsPath(this.#opts, namespace), addresses),
     );
+  }
+
+  refusals(): NodeRefusals {
+    return this.#modules.refusals?.current() ?? { Refusals: [], DroppedAt: {} };
   }
 
   async forgetFlows(containerId: string, kind: 'all' | 'udp'): Promise<void> {

@@ -23,6 +23,7 @@ import {
 import { TableChanger } from '../core/linux/net/nftables.ts';
 import { canBind, hasGlobalIpv6, openSockets, type SocketRow } from '../core/linux/net/procnet.ts';
 import { changeNetwork, type NetlinkError } from '../core/linux/net/rtnetlink.ts';
+import { type SetName, SetReader } from '../core/linux/net/set-reader.ts';
 import type { PortBinding } from '../core/networks/node-network.ts';
 import { inScratchNamespace, probeTables, type TableSupport } from './kernel/probe.ts';
 import { type NamespaceWatch, type WatchOpts, watchNamespace } from './namespace-watch.ts';
@@ -54,7 +55,9 @@ export interface NetCommands {
   checkNft(netns: NetnsPath, script: string): Promise<string | undefined>;
   /** Returns the output of a program that reads the state of the namespace. */
   query(netns: NetnsPath, argv: readonly [string, ...string[]]): Promise<string>;
-  /** Closes the netlink socket in the namespace, which would keep the namespace alive. */
+  /** Returns the packets that each element of an nftables set has counted, by its key in hexadecimal digits. */
+  counters(netns: NetnsPath, set: SetName): ReadonlyMap<string, number>;
+  /** Closes the netlink sockets in the namespace, which would keep the namespace alive. */
   release(netns: NetnsPath): void;
 }
 
@@ -121,6 +124,7 @@ export function linuxNetMachine(modules: {
   readonly clock: Pick<Clock, 'monotonicMs' | 'timer'>;
 }): NetMachine {
   const tables = new TableChanger();
+  const sets = new SetReader();
   const home = openSync('/proc/thread-self/ns/net', 'r');
   const offered = new Map<string, string>();
   let support: Promise<TableSupport> | undefined;
@@ -131,7 +135,11 @@ export function linuxNetMachine(modules: {
       loadNft: (netns, script) => runNftScript(netns, script, [], modules),
       checkNft: (netns, script) => runNftScript(netns, script, ['--check'], modules),
       query: (netns, argv) => queryProgram(netns, argv, modules),
-      release: (netns) => tables.release(netns),
+      counters: (netns, set) => sets.counters(netns, set),
+      release: (netns) => {
+        tables.release(netns);
+        sets.release(netns);
+      },
     },
     ownNetns: `/proc/${process.pid}/fd/${home}`,
     createNamespace: (path) => createNamespace(path, offered.get(path)),
@@ -170,6 +178,7 @@ export function linuxNetMachine(modules: {
       ),
     [Symbol.asyncDispose]: async () => {
       tables[Symbol.dispose]();
+      sets[Symbol.dispose]();
       closeSync(home);
     },
   };

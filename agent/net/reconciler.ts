@@ -15,7 +15,7 @@ import { causeOf, failuresText } from './kernel/failures.ts';
 import type { Obstacles } from './kernel/instances.ts';
 import { LostNodes } from './lost-nodes.ts';
 import type { NetMachine } from './net-machine.ts';
-import type { NodeFacts } from './plan/context.ts';
+import { type NodeFacts, planContextOf } from './plan/context.ts';
 import { Directory, directoryOf } from './plan/directory.ts';
 import { type Fragments, NODE_NAMESPACE } from './plan/fragment.ts';
 import { bridgeDevice, hasIpv6 } from './plan/local.ts';
@@ -27,6 +27,7 @@ import { TaskAddresses } from './plan/state/task-addresses.ts';
 import { misdirectedFlows } from './plan/udp-frontends.ts';
 import { ProgramPorts } from './program-ports.ts';
 import type { PortProxy } from './proxy/port-proxy.ts';
+import type { RefusalRecorder } from './refusals/recorder.ts';
 import { RepairPace } from './repair-pace.ts';
 import type { DesiredNetworkState } from './wanted.ts';
 import type { WireguardTunnel } from './wireguard/tunnel.ts';
@@ -40,6 +41,7 @@ export interface ReconcilerModules {
   readonly flows: FlowRemover;
   readonly wireguard?: WireguardTunnel;
   readonly proxy?: PortProxy;
+  readonly refusals?: RefusalRecorder;
   readonly obstacles?: Pick<Obstacles, 'clear'>;
   /** Source address of this node's VXLAN packets; undefined while the node is not in a swarm. */
   readonly dataPathAddr: () => string | undefined;
@@ -92,7 +94,9 @@ export class NetworkReconciler implements AsyncDisposable {
     this.#programPorts = new ProgramPorts(modules);
     const dataPathAddr = (): string | undefined => modules.dataPathAddr() ?? wanted.dataPathAddr;
     this.#facts = new NodeFactsReader(opts, { machine, dataPathAddr });
-    this.#directory = directoryOf(wanted.input(this.#savedFacts()));
+    const saved = wanted.input(this.#savedFacts());
+    this.#directory = directoryOf(saved);
+    modules.refusals?.follow(saved, planContextOf(saved.facts, saved.cluster, saved.sandboxes.values()));
   }
 
   /** Returns the saved node facts that DNS names depend on. The rest is read before the first change. */
@@ -145,6 +149,7 @@ export class NetworkReconciler implements AsyncDisposable {
   async repair(): Promise<void> {
     try {
       const isDamaged = this.#plane.isDamaged();
+      this.#modules.refusals?.collect();
       this.#maybeRestoreSettings();
       this.#plane.maybeOpenForwarding();
       if (this.#hasMachineChanged() || this.#isRepairDue(isDamaged)) await this.#runs.run();
@@ -157,6 +162,7 @@ export class NetworkReconciler implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#lostNodes[Symbol.dispose]();
     await this.#runs.idle();
+    this.#modules.refusals?.[Symbol.dispose]();
     this.#plane[Symbol.dispose]();
   }
 
@@ -282,9 +288,15 @@ export class NetworkReconciler implements AsyncDisposable {
   }
 
   async #changeKernel(input: PlanInput): Promise<readonly NamespaceFailure[]> {
-    const failures = await this.#plane.apply(input);
-    const result = await this.#modules.obstacles?.clear(failures, this.resolverPort);
-    return result?.isCleared ? await this.#plane.apply(input) : (result?.failures ?? failures);
+    const { obstacles, refusals } = this.#modules;
+    refusals?.pause();
+    try {
+      const failures = await this.#plane.apply(input);
+      const result = await obstacles?.clear(failures, this.resolverPort);
+      return result?.isCleared ? await this.#plane.apply(input) : (result?.failures ?? failures);
+    } finally {
+      if (this.plan) refusals?.follow(input, this.plan.context);
+    }
   }
 
   /** Updates the DNS directory and deletes stale conntrack entries after a plan was applied. */

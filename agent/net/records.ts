@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { NodeRefusals } from '#proto/api/network.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork } from '../core/networks/node-network.ts';
 import { ClusterRecord, readJson } from './cluster-record.ts';
@@ -15,9 +16,16 @@ export interface RecordedNetworkState {
   readonly openIngressPorts: readonly number[];
 }
 
+export interface SavedRefusals {
+  readonly list: NodeRefusals;
+  /** The kernel's counters that the list contains, by set and element. */
+  readonly counted: Record<string, Record<string, number>>;
+}
+
 const INGRESS_PORTS = 'ingress-ports.json';
 const LOCALS = 'locals.json';
 const OWNER = 'owner.json';
+const REFUSALS = 'refusals.json';
 const SANDBOXES = 'sandboxes';
 
 /**
@@ -67,6 +75,14 @@ export class NetworkRecords {
 
   saveOpenIngressPorts(ports: readonly number[]): void {
     this.#write(INGRESS_PORTS, JSON.stringify(ports));
+  }
+
+  readRefusals(): SavedRefusals | undefined {
+    return readJson<SavedRefusals>(join(this.#directory, REFUSALS));
+  }
+
+  saveRefusals(refusals: SavedRefusals): void {
+    this.#write(REFUSALS, JSON.stringify(refusals));
   }
 
   saveSandbox(record: SandboxRecord): void {

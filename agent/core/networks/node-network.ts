@@ -1,3 +1,4 @@
+import type { NodeRefusals } from '#proto/api/network.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { Reach } from '#proto/types/reach.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
@@ -208,6 +209,8 @@ export interface NodeNetwork extends AsyncDisposable {
   inboundConnections(containerId: string, pid: number, ports: readonly PortConfig[]): InboundConnections;
   /** Returns the tasks of a service that this node knows, with their open connections. */
   endpointConnections(serviceId: string): Promise<readonly EndpointConnections[]>;
+  /** Returns what the network rules of services have recently refused or recorded here. */
+  refusals(): NodeRefusals;
   /** Whether a process of the container listens on each TCP port and is bound to each UDP port, at an address that clients can reach. */
   listens(pid: number, ports: readonly PortConfig[]): boolean;
   /** Whether `createLocal` has made this network since the machine started. */

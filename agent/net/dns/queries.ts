@@ -29,6 +29,8 @@ export interface QueryingContainer {
   readonly upstreams: readonly string[];
   /** The container's resolv.conf sets `ndots`. As in Docker, names without a dot are then not forwarded. */
   readonly setsNdots?: boolean;
+  /** Gets each response of a nameserver. The container gets it when this has ended. */
+  readonly onAnswer?: (response: Buffer) => Promise<void> | void;
 }
 
 export interface QueryHandlerModules {
@@ -75,7 +77,9 @@ export class QueryHandler {
       const { upstreams } = asker;
       if (upstreams.length === 0) return encodeWithin(reply(decoded, SERVER_FAILURE), bytesMax);
       const kept = this.#cache.find(query, upstreams, bytesMax);
-      return kept ?? (await this.#forward(query, source, transport, upstreams));
+      const response = kept ?? (await this.#forward(query, source, transport, upstreams));
+      if (response !== undefined) await asker.onAnswer?.(response);
+      return response;
     } catch (error) {
       this.#modules.log.warn('cannot respond to a DNS query', { err: messageOf(error), source });
       return errorResponseTo(query, SERVER_FAILURE);

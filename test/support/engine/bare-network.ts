@@ -103,6 +103,10 @@ export class BareNetwork implements NodeNetwork {
   async removeLocal(): Promise<void> {}
   async forgetFlows(): Promise<void> {}
 
+  refusals() {
+    return { Refusals: [], DroppedAt: {} };
+  }
+
   async endpointConnections(): Promise<[]> {
     return [];
   }

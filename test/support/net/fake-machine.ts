@@ -51,6 +51,7 @@ export class FakeMachine implements NetMachine {
     },
     checkNft: async (_netns: string | undefined, script: string) => this.refusal(script),
     query: async () => '[]',
+    counters: () => new Map<string, number>(),
     release: (netns: string | undefined) => void this.said.push(`${nameOf(netns)} release`),
   };
 

@@ -46,7 +46,8 @@ export class SetReader implements Disposable {
       else addElements(counters, attributesIn(message, ATTRIBUTES_AT).get(LIST.ELEMENTS));
     };
     // The kernel writes the next part of a dump within the call that receives the one before.
-    for (let length; (length = rawSocket.receive(socket, datagram));)
+    const receive = (): number | undefined => rawSocket.receive(socket, datagram);
+    for (let length = receive(); length; length = receive())
       splitMessages(datagram.subarray(0, length), take);
     if (errno !== 0 && errno !== constants.errno.ENOENT) throw new SyscallError('nftables dump', errno, set);
     return counters;
