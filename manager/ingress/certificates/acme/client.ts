@@ -39,6 +39,7 @@ interface Layers {
   readonly http: {
     request(url: string, method: string, opts?: object): Promise<replies.Reply>;
     getDirectory(): Promise<unknown>;
+    getNonce(): Promise<string>;
   };
   readonly api: {
     createAccount(data: object): Promise<replies.Reply>;
@@ -54,6 +55,8 @@ export class AcmeClient {
   readonly #layers: Layers;
   readonly #clock: AcmeJob['clock'];
   readonly #job: AcmeJob;
+  /** That of the last response (RFC 8555, section 7.2). The library would request one each time, and authorities limit that. */
+  #nonce = '';
 
   static async open(opts: AcmeClientOpts, job: AcmeJob): Promise<AcmeClient> {
     return new AcmeClient(opts, (await import('acme-client')).default, job);
@@ -71,7 +74,14 @@ export class AcmeClient {
       ...(accountUrl !== undefined && { accountUrl }),
       ...(externalAccount && { externalAccountBinding: externalAccount }),
     }) as unknown as Layers;
-    this.#layers.http.request = (url, method, request) => this.#send(url, method, request);
+    const { http } = this.#layers;
+    const requestNonce = http.getNonce.bind(http);
+    http.request = (url, method, request) => this.#send(url, method, request);
+    http.getNonce = async () => {
+      const nonce = this.#nonce;
+      this.#nonce = '';
+      return nonce || (await requestNonce());
+    };
   }
 
   /** Creates the account of the key, or finds it, and gives it this email address. */
@@ -192,8 +202,10 @@ export class AcmeClient {
       throw unreachable(url, error as OutgoingError);
     });
     const reply = { status, headers, data: maybeParseJson(body.toString()) ?? body.toString() };
-    // The library repeats a request whose nonce was refused.
-    return textIn(reply.data, 'type').endsWith(':badNonce') ? reply : this.#checked(reply);
+    // The library repeats a request whose nonce was refused, with the nonce of the refusal.
+    if (textIn(reply.data, 'type').endsWith(':badNonce')) return reply;
+    if (method === 'post') this.#nonce = textIn(headers, 'replay-nonce');
+    return this.#checked(reply);
   }
 }
 

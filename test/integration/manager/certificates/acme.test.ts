@@ -260,6 +260,16 @@ test.serial(
 );
 
 test.serial(
+  'nonces: the registration and the order each request one, and then use those of responses',
+  async (t) => {
+    await using lab = await authority.openLab({}, SHOP);
+    await lab.lead();
+    await lab.valid(HOST);
+    t.is(authority.asked.filter(({ method }) => method === 'HEAD').length, 2);
+  },
+);
+
+test.serial(
   'a removed route: its certificate is not served, returns without an order, and is deleted after a week',
   async (t) => {
     await using lab = await authority.openLab({}, SHOP);
