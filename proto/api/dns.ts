@@ -34,9 +34,19 @@ export interface DnsNamePlanView {
   readonly TTLSeconds?: number;
 }
 
+/** A zone whose provider limits its number of records. */
+export interface DnsZoneLimitView {
+  readonly Zone: string;
+  /** The number of records of all types once the plan is carried out. */
+  readonly Records: number;
+  readonly RecordsMax: number;
+}
+
 export interface DnsPlanView {
   /** The zones in which the login has added and removed a record. */
   readonly Zones: readonly string[];
+  /** Absent if no zone has a known limit. */
+  readonly Limits?: readonly DnsZoneLimitView[];
   readonly Records: boolean;
   readonly TTLSeconds: number;
   readonly Names: readonly DnsNamePlanView[];

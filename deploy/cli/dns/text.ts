@@ -11,8 +11,10 @@ const STATES: Record<DnsNameState, string> = {
   unknown: 'not read yet',
 };
 
-export function printPlan({ Zones, Names, TTLSeconds, Warnings }: DnsPlanView): void {
+export function printPlan({ Zones, Limits = [], Names, TTLSeconds, Warnings }: DnsPlanView): void {
   console.log(`The login can write to ${Zones.join(', ')}.`);
+  for (const { Zone, Records, RecordsMax } of Limits)
+    console.log(`The zone ${Zone} may have ${RecordsMax} records. With this plan, it has ${Records}.`);
   const rows = Names.map((name) => [
     name.Name,
     `${name.Now.join(', ')}${name.Inherited ? ' (by a wildcard)' : ''}`,

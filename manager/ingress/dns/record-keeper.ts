@@ -6,14 +6,21 @@ import { keepsRecords, listedNodes } from '../../orchestrator/dns/list.ts';
 import type { StoreView } from '../../store/view.ts';
 import { findRecords } from './find.ts';
 import { goalOf, inputsOf, keptNames, tidyNames } from './plan/names.ts';
-import { planName } from './plan/records.ts';
-import { changing, emptyRow, failed, settled } from './plan/rows.ts';
+import { leavesAddress, planName, stepsAfterRefusal } from './plan/records.ts';
+import { changing, emptyRow, failed, partlySettled, settled } from './plan/rows.ts';
 import { type Attempt, dueNames } from './plan/schedule.ts';
-import { type DnsProvider, DnsProviderError } from './providers/provider.ts';
+import { type DnsProvider, DnsProviderError, type RecordChange, type Zone } from './providers/provider.ts';
 import { RowWriter } from './row-writer.ts';
 
 export interface RecordModules extends DutyModules {
   readonly providerOf: (view: StoreView) => Promise<DnsProvider>;
+}
+
+interface Target {
+  readonly provider: DnsProvider;
+  readonly zone: Zone;
+  /** What the plan was made from; see `inputsOf`. */
+  readonly inputs: string;
 }
 
 const STEP_EVERY_MS = 2_000;
@@ -77,7 +84,7 @@ export class RecordKeeper implements Duty {
   }
 
   async #reconcile(writer: RowWriter): Promise<void> {
-    const { store, providerOf, log } = this.#modules;
+    const { store, providerOf } = this.#modules;
     if (this.#limit && this.#nowMs() < this.#limit.untilMs) throw this.#limit.error;
     const [view, nowMs, { row }] = [store.view(), this.#wallMs(), writer];
     const provider = await providerOf(view);
@@ -93,18 +100,58 @@ export class RecordKeeper implements Duty {
     const claimed = { ...row, zone, foreign, ...(row.state !== 'managed' && { isCreated: true }) };
     const during = changing(changing(claimed, before), after);
     let present = before.addresses;
+    const refusals: DnsProviderError[] = [];
     for (const change of changes) {
+      // The last AAAA record may go only if the A records were accepted.
+      if (refusals.length > 0 && !leavesAddress(change, present, change.add)) continue;
       await writer.put({ ...during, unconfirmed: without(during.addresses, present) });
-      await this.#confirm(row.id, inputs);
-      await provider.change(zone, change, this.#signal);
-      present = [...without(present, change.remove), ...change.add];
-      log.info('DNS records changed', {
-        host: row.id,
-        added: change.add.join(),
-        removed: change.remove.join(),
-      });
+      const result = await this.#change({ provider, zone, inputs }, change, present);
+      present = result.present;
+      if (result.refusal) refusals.push(result.refusal);
+    }
+    if (refusals.length > 0) {
+      await writer.put(partlySettled(during, present, after, this.#wallMs()));
+      throw refusals[0];
     }
     await (goal.isExpired ? writer.remove() : writer.put(settled(during, after, inputs, this.#wallMs())));
+  }
+
+  /** Returns the name's addresses afterwards, and the refusal if only a part of the change, or none, was made. */
+  async #change(
+    target: Target,
+    change: RecordChange,
+    before: readonly string[],
+  ): Promise<{ present: readonly string[]; refusal?: DnsProviderError }> {
+    const after = (present: readonly string[], { add, remove }: RecordChange): string[] => [
+      ...without(present, remove),
+      ...add,
+    ];
+    const refusal = await this.#send(target, change);
+    if (refusal === undefined) return { present: after(before, change) };
+    const steps = stepsAfterRefusal(change, before);
+    let present = before;
+    for (const step of steps) {
+      if (await this.#send(target, step)) return { present, refusal };
+      present = after(present, step);
+    }
+    return steps.length > 0 ? { present } : { present, refusal };
+  }
+
+  /** Returns the provider's refusal of this one change. Throws every other failure. */
+  async #send(
+    { provider, zone, inputs }: Target,
+    change: RecordChange,
+  ): Promise<DnsProviderError | undefined> {
+    const { name: host, add, remove } = change;
+    await this.#confirm(host, inputs);
+    try {
+      await provider.change(zone, change, this.#signal);
+    } catch (error) {
+      if (error instanceof DnsProviderError && error.kind === 'refused') return error;
+      throw error;
+    }
+    this.#modules.log.info('DNS records changed', { host, added: add.join(), removed: remove.join() });
+    return undefined;
   }
 
   /** Throws unless a quorum still follows this manager, and the plan is still current. */

@@ -1,4 +1,4 @@
-import type { DnsNamePlanView, DnsPlanView } from '#proto/api/dns.ts';
+import type { DnsNamePlanView, DnsPlanView, DnsZoneLimitView } from '#proto/api/dns.ts';
 import { invalid, refused } from '#proto/base/errors.ts';
 import { isIpv6 } from '#proto/base/ip.ts';
 import { Limiter } from '#proto/base/limiter.ts';
@@ -12,7 +12,7 @@ import { goalOf, keptNames, routeHostsOf } from './plan/names.ts';
 import { planName, valuesOf } from './plan/records.ts';
 import { rowOf } from './plan/rows.ts';
 import { given } from './plan/settings.ts';
-import { planWarnings } from './plan/warnings.ts';
+import { limitWarning, planWarnings } from './plan/warnings.ts';
 import { type DnsProvider, DnsProviderError, domainsOf, isRefusal, type Zone } from './providers/provider.ts';
 import { lossText, wildcardHiddenByText } from './wildcards.ts';
 
@@ -54,9 +54,32 @@ export async function tryLogin(trial: Trial): Promise<DnsPlanView> {
     ? [...planWarnings(draft, Names), ...planned.flatMap(({ warning }) => warning ?? [])]
     : [];
   const zones = await zonesToTry(trial, planned);
+  const Limits: DnsZoneLimitView[] = [];
+  for (const { zone } of zones) Limits.push(...(await limitOf(trial, zone, planned)));
+  Warnings.push(...Limits.flatMap((limit) => limitWarning(limit) ?? []));
   for (const each of zones)
     await tryZone(trial, each).catch(advising(each.hosts.filter((host) => host !== trial.zone)));
-  return { Zones: zones.map(({ zone }) => zone.name), Records, TTLSeconds, Names, Warnings };
+  const Zones = zones.map(({ zone }) => zone.name);
+  return { Zones, ...(Limits.length > 0 && { Limits }), Records, TTLSeconds, Names, Warnings };
+}
+
+/** Throws FAILED_PRECONDITION if the zone has no room for the trial's record. */
+async function limitOf(
+  { provider, signal }: Trial,
+  zone: Zone,
+  planned: readonly PlannedName[],
+): Promise<DnsZoneLimitView[]> {
+  // A login that can write but cannot read the usage is good enough.
+  const usage = await provider.usageOf?.(zone, signal).catch(() => signal.throwIfAborted());
+  if (!usage) return [];
+  if (usage.records >= usage.recordsMax)
+    throw refused(
+      `the zone ${zone.name} has ${usage.records} records, and may have ${usage.recordsMax}: delete some, or raise the limit at your provider`,
+    );
+  const Records = planned
+    .filter((each) => each.zone?.name === zone.name)
+    .reduce((sum, { plan }) => sum + plan.Add.length - plan.Remove.length, usage.records);
+  return [{ Zone: zone.name, Records, RecordsMax: usage.recordsMax }];
 }
 
 /** Wildcards come first, from the outermost, because the names below them need no records. */

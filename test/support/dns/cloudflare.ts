@@ -8,6 +8,9 @@ interface Batch {
 
 /** https://developers.cloudflare.com/api/resources/dns, for the token of an account. */
 export class CloudflareStandIn extends StandIn {
+  /** The quota of each zone; null if the account has one instead. */
+  recordsMax: number | null = null;
+
   protected respond({ method, path, query, token, body }: Call): Response {
     if (token !== this.token && token !== this.readOnlyToken)
       return failure(403, 9109, `unknown token ${token}`);
@@ -17,10 +20,12 @@ export class CloudflareStandIn extends StandIn {
         this.zones.map((name, index) => ({ id: `z${index}`, name, status: 'active' })),
         query,
       );
-    const [, index, batch] = /^\/zones\/z(\d+)\/dns_records(\/batch)?$/.exec(path) ?? [];
+    const [, index, batch, usage] = /^\/zones\/z(\d+)\/dns_records(?:(\/batch)|(\/usage))?$/.exec(path) ?? [];
     const zone = this.zones[Number(index)];
     if (zone === undefined || method !== (batch ? 'POST' : 'GET')) return failure(404, 7003, 'no such route');
     if (batch) return this.#apply(JSON.parse(body));
+    const result = { record_usage: this.recordsIn(zone).length, record_quota: this.recordsMax };
+    if (usage) return { status: 200, body: { success: true, errors: [], result } };
     const records = this.recordsIn(zone).filter(
       ({ name, type }) =>
         passes(query, 'name.exact', name) &&

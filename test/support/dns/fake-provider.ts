@@ -14,6 +14,8 @@ export class FakeDnsProvider implements DnsProvider {
   ttlSecondsMin = 1;
   /** While it is set, every call throws it. */
   failure: DnsProviderError | undefined;
+  /** Says whether a change is refused. */
+  refuses: (change: RecordChange) => boolean = () => false;
   calls = 0;
   readonly changes: RecordChange[] = [];
   readonly #zones: readonly string[];
@@ -58,6 +60,7 @@ export class FakeDnsProvider implements DnsProvider {
     const { name, type, add, remove, ttlSeconds } = change;
     if (add.length > 0 && this.values(name, 'CNAME').length > 0)
       throw new DnsProviderError('refused', `${name} has a CNAME record`);
+    if (this.refuses(change)) throw new DnsProviderError('refused', 'the change is refused');
     this.changes.push(change);
     const values = [...this.values(name, type), ...add].filter((value) => !remove.includes(value));
     this.set(name, type, values, ttlSeconds);

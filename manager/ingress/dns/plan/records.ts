@@ -80,6 +80,29 @@ function planManaged(row: NameRow, sets: readonly RecordSet[], goal: Goal): Name
   return { state: 'managed', foreign, before, after, changes };
 }
 
+/**
+ * Returns the steps to try after the provider has refused a change: its removals, so that no visitor is sent to a dead node, and
+ * then its additions, for which a full zone may have room again. `present` are Shoal's addresses now.
+ */
+export function stepsAfterRefusal(change: RecordChange, present: readonly string[]): RecordChange[] {
+  const isSplit = change.add.length > 0 && change.remove.length > 0;
+  if (!isSplit || !leavesAddress(change, present, [])) return [];
+  return [
+    { ...change, add: [] },
+    { ...change, remove: [] },
+  ];
+}
+
+/** Whether clients still get an address after a change that adds only `added`. Those with IPv6 can fall back to IPv4. */
+export function leavesAddress(
+  { type, remove }: RecordChange,
+  present: readonly string[],
+  added: readonly string[],
+): boolean {
+  const left = [...without(present, remove), ...added];
+  return (type === 'A' ? ofType(left, type) : left).length > 0;
+}
+
 /** Whether the zone's owner, or another cluster, has replaced all of Shoal's records of one type. */
 function isTakenAway({ addresses }: NameRow, own: readonly string[], foreign: readonly string[]): boolean {
   if (own.length === 0) return foreign.length > 0;

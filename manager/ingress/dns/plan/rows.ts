@@ -50,6 +50,19 @@ export function settled(
   return { ...row, ...records, inputs, unconfirmed: [], cached: [...latest.values()] };
 }
 
+/** Returns the row of a name that has only the addresses `present` after its changes, and should have `wanted`. */
+export function partlySettled(
+  row: NameRow,
+  present: readonly string[],
+  wanted: Records,
+  nowMs: number,
+): NameRow {
+  const unconfirmed = without(wanted.addresses, present);
+  const records = { addresses: [...present, ...unconfirmed], ttlSeconds: row.ttlSeconds };
+  const { failure } = row;
+  return { ...changing(settled(row, records, '', nowMs), wanted), unconfirmed, ...(failure && { failure }) };
+}
+
 export function failed(row: NameRow, error: string, nowMs: number): NameRow {
   return {
     ...row,

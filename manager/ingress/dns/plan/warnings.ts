@@ -1,4 +1,4 @@
-import type { DnsNamePlanView } from '#proto/api/dns.ts';
+import type { DnsNamePlanView, DnsZoneLimitView } from '#proto/api/dns.ts';
 import { refused } from '#proto/base/errors.ts';
 import { isIpv6 } from '#proto/base/ip.ts';
 import {
@@ -55,6 +55,14 @@ export function planWarnings(view: StoreView, names: readonly DnsNamePlanView[])
     ...(losesIpv6 ? [`AAAA records are removed, because no node has a known IPv6 address: ${ADVICE}`] : []),
     ...names.flatMap((name) => takeoverWarning(view, name) ?? []),
   ];
+}
+
+/** New hosts, further nodes and the challenges of wildcard certificates need records too. */
+const FULL_SHARE = 0.9;
+
+export function limitWarning({ Zone, Records, RecordsMax }: DnsZoneLimitView): string | undefined {
+  if (Records < RecordsMax * FULL_SHARE) return undefined;
+  return `the zone ${Zone} would have ${Records} of at most ${RecordsMax} records. In a full zone, hosts get no addresses and wildcard certificates are not renewed: use a wildcard route or CNAME records, or raise the limit at your provider`;
 }
 
 function takeoverWarning(view: StoreView, { Name, State, Now }: DnsNamePlanView): string | undefined {

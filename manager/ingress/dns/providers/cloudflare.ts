@@ -2,7 +2,14 @@ import { domainToASCII } from 'node:url';
 import { fieldOf, listIn, textIn } from '#proto/base/json.ts';
 import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import { type ApiLogin, type Dialect, JsonApi } from './json-api.ts';
-import { type DnsProvider, type RecordChange, type RecordSet, type Zone, zoneAmong } from './provider.ts';
+import {
+  type DnsProvider,
+  type RecordChange,
+  type RecordSet,
+  type Zone,
+  type ZoneUsage,
+  zoneAmong,
+} from './provider.ts';
 import { type FoundRecord, plainName, plainValue, setsOf, workFor, writtenValue } from './values.ts';
 
 /* https://developers.cloudflare.com/api/resources/dns. No path is below /user, so tokens of accounts work, too. */
@@ -67,6 +74,15 @@ export class Cloudflare implements DnsProvider {
   async hasRecordsBelow(zone: Zone, name: string, signal: AbortSignal): Promise<boolean> {
     const records = await this.#list(zone, { 'name.endswith': `.${name}` }, signal);
     return records.some((record) => record.name.endsWith(`.${name}`));
+  }
+
+  /** The zone's quota is null if that of the account applies. */
+  async usageOf(zone: Zone, signal: AbortSignal): Promise<ZoneUsage | undefined> {
+    const result = fieldOf(await this.#api.get(`${recordsPath(zone)}/usage`, signal), 'result');
+    const [records, recordsMax] = [fieldOf(result, 'record_usage'), fieldOf(result, 'record_quota')];
+    return typeof records === 'number' && typeof recordsMax === 'number'
+      ? { records, recordsMax }
+      : undefined;
   }
 
   async change(zone: Zone, change: RecordChange, signal: AbortSignal): Promise<void> {

@@ -29,6 +29,11 @@ export interface RecordChange {
   readonly ttlSeconds: number;
 }
 
+export interface ZoneUsage {
+  readonly records: number;
+  readonly recordsMax: number;
+}
+
 /** A login at a DNS provider. Its methods throw DnsProviderError or the signal's reason, and repeat no failed request. */
 export interface DnsProvider {
   readonly ttlSecondsMin: number;
@@ -44,6 +49,8 @@ export interface DnsProvider {
   hasRecordsBelow(zone: Zone, name: string, signal: AbortSignal): Promise<boolean>;
   /** Throws if the login may not change these records, and changes nothing. Absent if permissions are for whole zones. */
   checkPermission?(zone: Zone, name: string, type: 'A' | 'AAAA', signal: AbortSignal): Promise<void>;
+  /** Returns undefined if the provider names no limit for the zone. */
+  usageOf?(zone: Zone, signal: AbortSignal): Promise<ZoneUsage | undefined>;
   /**
    * Adds values, then removes values, and keeps all others. So a set whose values are replaced is never empty, also not after a
    * failure. A change may be repeated.

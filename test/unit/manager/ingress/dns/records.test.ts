@@ -215,3 +215,31 @@ for (const isTrial of [false, true])
     await lab.pass(5);
     t.deepEqual(lab.records(), [FOREIGN]);
   });
+
+test('dns: dead addresses go although additions are refused, but never the last one', async (t) => {
+  await using lab = await DnsLab.enabled();
+  await lab.setAddresses('b', `${B},2001:db8::2`);
+  await lab.pass(3);
+  lab.provider.refuses = ({ add }) => add.length > 0;
+  await lab.setAddresses('c', FOREIGN);
+  await lab.power('off', 'b');
+  t.deepEqual(lab.records(), [A]);
+  t.like(await lab.status(), {
+    Names: [{ Addresses: [A], Unconfirmed: [FOREIGN], Error: 'the change is refused' }],
+  });
+  t.true(lab.view.dnsNames.get(SHOP)?.cached.some(({ address }) => address === B));
+  await lab.power('off', 'a');
+  t.deepEqual(lab.records(), [A]);
+  lab.provider.refuses = () => false;
+  await lab.pass(300);
+  t.deepEqual(lab.records(), [FOREIGN]);
+});
+
+test('dns: in a full zone, a new address takes the room of the old one', async (t) => {
+  await using lab = await DnsLab.enabled();
+  lab.provider.refuses = ({ add }) => lab.records().length + add.length > 3;
+  await lab.setAddresses('c', FOREIGN);
+  await lab.pass(3);
+  t.deepEqual(lab.records(), [FOREIGN, A, B]);
+  t.like(await lab.status(), { Names: [{ Pending: false, Error: undefined }] });
+});

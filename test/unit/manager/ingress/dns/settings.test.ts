@@ -1,7 +1,10 @@
 import test from 'ava';
 import { giftsOf, progressOf } from '#deploy/cli/dns/enable.ts';
+import { Cloudflare } from '#manager/ingress/dns/providers/cloudflare.ts';
 import { DnsProviderError } from '#manager/ingress/dns/providers/provider.ts';
 import type { DnsPlanView } from '#proto/api/dns.ts';
+import { httpSender } from '#proto/http/outgoing/send.ts';
+import { CloudflareStandIn } from '#test/support/dns/cloudflare.ts';
 import { node } from '../../api/lab.ts';
 import { A, B, C, DnsLab, FOREIGN, LOGIN, SHOP } from './lab.ts';
 
@@ -83,4 +86,21 @@ test('dns enable: tells a refusal from an edit after the plan, and shows no addr
   const { Names } = await lab.status();
   t.deepEqual(progressOf(plan, Names), { failing: ['api.shop.test: REFUSED'], pending: [], edited: [SHOP] });
   t.like(Names[0], { Addresses: [], Unconfirmed: [A, B, C] });
+});
+
+test("dns enable: the plan names a zone's limit, warns near it, and refuses a full zone", async (t) => {
+  await using lab = await DnsLab.open();
+  await using api = await new CloudflareStandIn([SHOP]).listen();
+  lab.realProvider = new Cloudflare({ token: api.token, url: api.server }, { sendHttp: httpSender() });
+  api.set(SHOP, 'A', [A]);
+  const planWith = (recordsMax: number | null): Promise<DnsPlanView> => {
+    api.recordsMax = recordsMax;
+    return lab.call('POST', '/shoal/dns/try', LOGIN) as Promise<DnsPlanView>;
+  };
+  t.is((await planWith(null)).Limits, undefined);
+  const roomy = await planWith(200);
+  t.deepEqual(roomy.Limits, [{ Zone: SHOP, Records: 3, RecordsMax: 200 }]);
+  t.notRegex(roomy.Warnings.join(), /full zone/);
+  t.regex((await planWith(2)).Warnings.join(), /shop.test would have 3 of at most 2 records/);
+  await t.throwsAsync(planWith(1), { message: /shop.test has 1 records, and may have 1/ });
 });
