@@ -133,6 +133,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Backups?: readonly string[];
   /** All hosts and paths of the stack's services, also unchanged ones. Absent if there is none. */
   readonly Routes?: readonly RoutePlan[];
+  /** All ports that the stack's services open to other machines, also unchanged ones. Absent if there is none. */
+  readonly Ports?: readonly PortPlan[];
   /** A line for each volume or bind mount that keeps services on one node, or that they do not share. */
   readonly Places?: readonly string[];
   /** The volumes and bind mounts of the changed services that have no backup, and get none. Absent if there is none. */
@@ -163,6 +165,26 @@ export type NoticeLevel = 'broken' | 'warning' | 'note' | 'detail';
 interface Notice {
   readonly Level: NoticeLevel;
   readonly Text: string;
+}
+
+/** A port, or a range of ports, that other machines reach after a deployment. */
+export interface PortPlan {
+  /** The full name. */
+  readonly Service: string;
+  /** `update`: its mode, its target or its allowed clients change. */
+  readonly Action: 'create' | 'update' | 'none';
+  /** `ingress`: on every node. `host`: on the nodes of the tasks. `network`: all ports of tasks in `Network`. */
+  readonly Mode: 'ingress' | 'host' | 'network';
+  /** The name of the host's network or a macvlan network. With it, the following fields are absent. */
+  readonly Network?: string;
+  readonly Protocol?: 'tcp' | 'udp' | 'sctp';
+  /** The first of the range. Absent if Shoal chooses a free port. */
+  readonly PublishedPort?: number;
+  readonly TargetPort?: number;
+  /** The number of ports in the range. */
+  readonly Count?: number;
+  /** The entries of `shoal.network.allow-from` that cover the port. Absent if every client may connect. */
+  readonly AllowFrom?: readonly string[];
 }
 
 export interface FieldChange {

@@ -23,6 +23,7 @@ import type { PreparedStack } from '../control/prepare.ts';
 import { isPublishedBy } from '../plan/conflicts.ts';
 import { abandonsData, joiningReplicas, revivedData } from './data-dangers.ts';
 import type { Outline, ServiceWrite } from './outline.ts';
+import { isLimited, isSamePort } from './ports-plan.ts';
 
 /** A range of ports can have thousands. */
 const PORTS_NAMED_MAX = 5;
@@ -85,16 +86,17 @@ function dangersOfWrite(
 }
 
 function openedDatabasePorts(before: ServiceSpec | undefined, after: ServiceSpec): string[] {
-  const isNew = ({ publishedPort, targetPort }: PortConfig): boolean =>
+  const isNew = (port: PortConfig): boolean =>
+    !isLimited(after, port) &&
     !before?.endpoint?.ports?.some(
-      (old) => old.targetPort === targetPort && (!publishedPort || old.publishedPort === publishedPort),
+      (old) => isSamePort(old, port) && old.targetPort === port.targetPort && !isLimited(before, old),
     );
   return publishedPortsOf(after)
     .filter((port) => port.protocol === 'tcp' && DATABASE_PORTS.has(port.targetPort) && isNew(port))
     .slice(0, PORTS_NAMED_MAX)
     .map(
       ({ publishedPort, targetPort }) =>
-        `the database port ${targetPort} is published on every address, and the node's firewall does not stop it. Other services need no published port. For your own tools, write "127.0.0.1:${publishedPort || targetPort}:${targetPort}"`,
+        `the database port ${targetPort} is published on every address, and the node's firewall does not stop it. Other services need no published port. For your own tools, write "127.0.0.1:${publishedPort || targetPort}:${targetPort}", or name their addresses in the label shoal.network.allow-from`,
     );
 }
 

@@ -41,6 +41,7 @@ import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { clashWarnings } from './name-clashes.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
+import { portPlans } from './ports-plan.ts';
 import { restartNotices, rolesOf } from './roles.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
 import { stopNotes, stopProblems, stoppedFieldOf } from './stops.ts';
@@ -74,6 +75,7 @@ export async function planStack(
       ? await promiseWarnings(before, copy.view(), copy.nowMs, sightOf(copy.view(), prepared))
       : [];
   const Routes = routePlans(before, prepared);
+  const Ports = portPlans(before, copy.view(), prepared.spec.services);
   const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
   const Places = placeLines(before, stack, prepared.spec.services, writes);
   return {
@@ -92,6 +94,7 @@ export async function planStack(
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...backupsOf(before, outline, isIdle),
     ...(Routes.length > 0 && { Routes }),
+    ...(Ports.length > 0 && { Ports }),
     ...(Places.length > 0 && { Places }),
     Dangers: allDangersOf(before, prepared, outline),
     ...noticeFields([

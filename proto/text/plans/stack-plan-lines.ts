@@ -1,6 +1,6 @@
 import type { RoutePlan } from '../../api/ingress.ts';
 import type { ServicePlan, TaskPlan } from '../../api/plans.ts';
-import type { FieldChange, StackPlanView, StackRemovalView } from '../../api/stacks.ts';
+import type { FieldChange, PortPlan, StackPlanView, StackRemovalView } from '../../api/stacks.ts';
 import { humanSize } from '../../base/bytes.ts';
 import { formatDurationOrDays } from '../../base/duration.ts';
 import { withShortDigests } from '../../base/text.ts';
@@ -13,9 +13,9 @@ const NODES_NAMED_MAX = 5;
 /** This label of `docker stack` only repeats the image. */
 export const IMAGE_LABEL_FIELD = 'Labels.com.docker.stack.image';
 
-/** Returns a line for each object, service, field, route and volume that changes. */
+/** Returns a line for each object, service, field, route, port and volume that changes. */
 export function changeLines(plan: StackPlanView): string[] {
-  const { Objects, Services, Volumes = [], Routes = [], Complete, Jobs } = plan;
+  const { Objects, Services, Volumes = [], Routes = [], Ports = [], Complete, Jobs } = plan;
   const listed = new Set(Services.map(({ Name }) => Name));
   const lines = [
     ...(plan.Backups ? [`backup first: ${plan.Backups.join(', ') || 'no volume has data yet'}`] : []),
@@ -24,6 +24,7 @@ export function changeLines(plan: StackPlanView): string[] {
     ...Jobs.filter((name) => !listed.has(name)).map((name) => `job ${name}: run`),
     ...rolesLine(plan.Roles ?? {}),
     ...Routes.filter(({ Action }) => Action !== 'none').map(routeLine),
+    ...Ports.filter(({ Action }) => Action !== 'none').map(portLine),
     ...Volumes.map((volume) => volumeLine(volume)),
     ...(plan.Places ?? []),
     ...(plan.WithoutBackup ? [withoutBackupLine(plan.WithoutBackup)] : []),
@@ -50,6 +51,16 @@ function rolesLine(roles: NonNullable<StackPlanView['Roles']>): string[] {
 
 function routeLine({ Address, Service, Action, From }: RoutePlan): string {
   return `route ${Address}: ${From === undefined ? `${Action} (${Service})` : `move from ${From} to ${Service}`}`;
+}
+
+function portLine(plan: PortPlan): string {
+  const { Service, Mode, Network, Protocol, PublishedPort, TargetPort = 0, Count = 1, AllowFrom } = plan;
+  if (Mode === 'network') return `all ports of ${Service}: open in the network ${Network}`;
+  const range = (first: number): string => (Count > 1 ? `${first}-${first + Count - 1}` : `${first}`);
+  const name = PublishedPort ? `port ${range(PublishedPort)}/${Protocol}` : `a free ${Protocol} port`;
+  const clients = AllowFrom === undefined ? 'everyone' : AllowFrom.join(', ') || 'no client';
+  const nodes = Mode === 'host' ? 'the nodes of its tasks' : 'every node';
+  return `${name}: open to ${clients} on ${nodes} (${Service}:${range(TargetPort)})`;
 }
 
 function serviceLines({ Name, Action, Tasks }: ServicePlan, plan: StackPlanView): string[] {

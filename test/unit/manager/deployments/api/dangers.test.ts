@@ -28,6 +28,11 @@ function routed(labels: Record<string, string>): NamedJson {
   });
 }
 
+function publicDatabase(clients: string, more = {}): NamedJson {
+  const Labels = { 'shoal.network.allow-from': clients, ...more };
+  return service('db', { ...publishing(5432, 5432), Labels });
+}
+
 function specsOf({ view }: StackLab): unknown {
   return [...view.services.all()].map(({ spec }) => spec);
 }
@@ -65,6 +70,20 @@ const CHANGES: readonly (readonly [string, NamedJson[], NamedJson[], string?])[]
     "a database's port that stays",
     [service('db', publishing(5432, 5432))],
     [service('db', { ...publishing(5432, 5432), ...replicas(2) })],
+  ],
+  ["a database's port for the office", [WEB], [WEB, publicDatabase(OFFICE)]],
+  ["a database's port for all addresses", [WEB], [WEB, publicDatabase('web, ::/0')], 'database-port:db'],
+  [
+    "a database's port whose rule only records",
+    [publicDatabase(OFFICE)],
+    [publicDatabase(OFFICE, { 'shoal.network.enforce': 'false' })],
+    'database-port:db',
+  ],
+  [
+    "a database's port that loses its rule",
+    [publicDatabase(OFFICE)],
+    [service('db', publishing(5432, 5432))],
+    'database-port:db',
   ],
   ["a web server's port", [DB], [DB, service('web', publishing(5432, 80))]],
   ['a lost allowlist', [routed({ allow: OFFICE })], [routed({})], 'open-route:web'],

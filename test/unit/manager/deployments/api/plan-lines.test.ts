@@ -55,6 +55,7 @@ test("plan lines: have the file's keys and units", async (t) => {
     '+ deploy.placement.preferences: spread: node.labels.zone',
     '+ deploy.resources.limits.memory: 512M',
     '+ deploy.resources.limits.cpus: 0.5',
+    'port 8080/tcp: open to everyone on every node (shop_web:80)',
     'volume shop_data: create on local-manager',
   ]);
 });
@@ -175,4 +176,26 @@ test('plan: names the services whose directory changes without a restart', async
   t.is(await named(sharer('web', '1-a')), 'shop_web, shop_worker');
   t.is(await named(sharer('web', '3-c')), 'shop_worker');
   t.is(await named(sharer('web', '3-c'), sharer('worker', '3-c')), undefined);
+});
+
+test('plan lines: name each port that is opened or gets other clients, and ranges once', async (t) => {
+  const ports = (...Ports: object[]) => ({ EndpointSpec: { Ports } });
+  const range = [0, 1, 2].map((i) => ({ PublishedPort: 5000 + i, TargetPort: 6000 + i, Protocol: 'udp' }));
+  const admin = ports({ PublishedPort: 81, TargetPort: 80 }, { PublishedPort: 82, TargetPort: 90 });
+  const lines = await linesBetween(
+    [service('web', publishing(8080)), service('admin', admin)],
+    [
+      service('web', publishing(8080)),
+      service('admin', { ...admin, Labels: { 'shoal.network.allow-from': '192.0.2.0/24:80' } }),
+      service('voice', ports(...range, { TargetPort: 53, PublishMode: 'host' })),
+      service('agent', { task: { Networks: [{ Target: 'host' }] } }),
+    ],
+  );
+  t.deepEqual(lines.filter((line) => line.includes(': open ')).sort(), [
+    'a free tcp port: open to everyone on the nodes of its tasks (shop_voice:53)',
+    'all ports of shop_agent: open in the network host',
+    'port 5000-5002/udp: open to everyone on every node (shop_voice:6000-6002)',
+    'port 81/tcp: open to 192.0.2.0/24:80 on every node (shop_admin:80)',
+    'port 82/tcp: open to no client on every node (shop_admin:90)',
+  ]);
 });
