@@ -6,6 +6,7 @@ import { taskAllocator } from '../allocator/tasks.ts';
 import { autoscaleController } from '../orchestrator/autoscale/controller.ts';
 import { sleepController } from '../orchestrator/autoscale/sleep.ts';
 import type { Controller } from '../orchestrator/controller.ts';
+import { holdController } from '../orchestrator/due-jobs/holds.ts';
 import { enforcer } from '../orchestrator/enforcer.ts';
 import { firstStartController } from '../orchestrator/first-starts/controller.ts';
 import { globalController } from '../orchestrator/global.ts';
@@ -51,6 +52,7 @@ export const CORE_CONTROLLERS: readonly Controller[] = [
   jobController,
   oneOffController,
   volumeController,
+  holdController,
   firstStartController,
   restartController,
   updateController,

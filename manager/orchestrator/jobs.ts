@@ -55,7 +55,7 @@ export function resultOfRun(state: ServiceState, nowMs: number): 'completed' | '
 }
 
 /** If the restart policy sets no limit, a slot that has failed this often is not expected to complete. */
-const FAILURES_MAX = 3;
+export const FAILURES_MAX = 3;
 
 /**
  * Returns the last failed task of a slot of the current run that the restart policy has given up; undefined if there is none.

@@ -8,6 +8,7 @@ import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, Scope } from './controller.ts';
 import { isStillJoined } from './dependencies/lost-hosts.ts';
+import { awaitedRunOf, runsOf } from './due-jobs/due.ts';
 import { servicesInScope, stateOf } from './in-scope.ts';
 import { holderOf, inheritanceOf, mayInherit } from './inheritance.ts';
 import { hasTasksOn } from './network-tasks.ts';
@@ -67,11 +68,12 @@ function history(state: ServiceState, nowMs: number): Change[] {
 /**
  * Whether other controllers still need an ended task: the last task of a slot without active tasks, from which the
  * restart policy decides; one in whose namespaces a task still runs; one whose files a successor may
- * take over; or a failure that counts against a running update.
+ * take over; a lost run for which other services wait; or a failure that counts against a running update.
  */
 function isStillNeeded(state: ServiceState, slot: Slot, task: Task, nowMs: number): boolean {
   if (activeOf(slot).length === 0 && newestOf(slot) === task) return true;
   if (isStillJoined(state.view, state.service, task) || hasFilesToPass(state, slot, task)) return true;
+  if (runsOf(slot).at(-1) === task && awaitedRunOf(state) !== undefined) return true;
   const status = state.service.update;
   if (status?.state !== 'updating' && status?.state !== 'rollback_started') return false;
   const policy = updatePolicy(state, status, nowMs);

@@ -11,6 +11,7 @@ import type { StoreView } from '../store/view.ts';
 import type { Controller, Plan } from './controller.ts';
 import { withJoins } from './dependencies/join-pins.ts';
 import { wantedHostOf } from './dependencies/joins.ts';
+import { waitForHeldTasks } from './due-jobs/holds.ts';
 import { inheritedFilesPinOf } from './inherited-pins.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from './plans.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
@@ -29,13 +30,13 @@ export const scheduleController: Controller = {
   plan(view, { nowMs, scope, usage }) {
     const pending = pendingTasks(view, scope.services).filter((task) => !awaitsRecords(view, task));
     if (pending.length === 0) return EMPTY_PLAN;
-    const { free, pins, held } = applyPins(view, pending, nowMs);
+    const { free, pins, held, heldUntilMs } = applyPins(view, pending, nowMs);
     const loads = new NodeLoads(view.nodes.all(), usage, view.memoryEstimates);
     const { placed, waiting } = place(view, free, loads, nowMs, pins);
     const changes = [...held, ...waiting]
       .filter(({ task, reason }) => task.status.error !== reason)
       .map(({ task, reason }) => blockedTaskChange(task, reason, nowMs));
-    return joinPlans([assignments(view, placed, nowMs), { changes }]);
+    return joinPlans([assignments(view, placed, nowMs), { changes }, waitUntil(heldUntilMs)]);
   },
 };
 
@@ -51,11 +52,15 @@ function applyPins(
   view: StoreView,
   pending: readonly Task[],
   nowMs: number,
-): { free: Task[]; pins: Map<TaskId, Pin>; held: Placement['waiting'] } {
+): { free: Task[]; pins: Map<TaskId, Pin>; held: Placement['waiting']; heldUntilMs: number } {
   const [free, pins] = [[] as Task[], new Map<TaskId, Pin>()];
   const held: { task: Task; reason: string }[] = [];
+  let heldUntilMs = Number.POSITIVE_INFINITY;
   for (const task of pending) {
+    const wait = waitForHeldTasks(view, task, nowMs);
+    heldUntilMs = Math.min(heldUntilMs, wait?.untilMs ?? heldUntilMs);
     const pin =
+      wait?.reason ??
       withJoins(view, task, pinOf(view, task)) ??
       groupPinOf(view, task) ??
       inheritedFilesPinOf(view, task, nowMs);
@@ -63,7 +68,7 @@ function applyPins(
     else free.push(task);
     if (typeof pin === 'object') pins.set(task.id, pin);
   }
-  return { free, pins, held };
+  return { free, pins, held, heldUntilMs };
 }
 
 /** If tasks of one new volume or one group got different nodes, the first decides; the next round or pass places the others there. */

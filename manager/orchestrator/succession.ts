@@ -154,7 +154,7 @@ export function mayStartAtMs(state: ServiceState, slot: Slot, task: Task, startF
 }
 
 /** How long a successor waits for a task that was asked to stop. */
-function stopWaitMs(state: ServiceState, task: Task): number {
+export function stopWaitMs(state: ServiceState, task: Task): number {
   const container = state.view.revision(task.serviceId, task.specVersion)?.task.container;
   const preStop = settingsOf(state.service.spec).preStop ?? settingsOfTask(state.view, task).preStop;
   return (

@@ -6,6 +6,7 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isKeptApart, isRebalanced } from '#scheduler/rebalance.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
+import { heldUntilMs } from './due-jobs/holds.ts';
 import { isUnhealthy } from './lifecycle.ts';
 import { slotsLeftWaiting } from './rollout/room.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
@@ -100,7 +101,8 @@ export function overdueAtMs(state: ServiceState, task: Task): number {
   const isHeld = status.state === TaskState.Ready && desired === TaskState.Ready;
   if (isHeld || status.state >= TaskState.Running) return Number.POSITIVE_INFINITY;
   if (status.state >= TaskState.Ready) return state.deadlineOf(endedAtMs(task));
-  return state.deadlineOf(Math.max(createdAtMs, startAfterMs, releasedAtMs(state, task)));
+  const waitedUntilMs = Math.max(releasedAtMs(state, task), heldUntilMs(state, task));
+  return state.deadlineOf(Math.max(createdAtMs, startAfterMs, waitedUntilMs));
 }
 
 /**

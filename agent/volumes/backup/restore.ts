@@ -6,6 +6,7 @@ import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import { chooseVolumeBackup, isOfCluster } from '#proto/types/volumes/backups.ts';
 import { requireLoadable, runsRestoreCommand } from '#proto/types/volumes/contents.ts';
 import { newestSharedOf } from '#proto/types/volumes/moments.ts';
+import type { VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import { spaceAboveDiskFull } from '../../core/linux/files/disk-space.ts';
 import { RoomWatch } from '../../core/linux/files/room-watch.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
@@ -36,6 +37,7 @@ export function restoreRunner({ repositories, accessOf, hostname, clock }: Resto
       moment,
       contents,
       hostname: writer,
+      volume: stamp,
     } = backupFor(job, await repositories.list(access, signal), access);
     if (volume.users.length > 0) requireLoadable(volume.id, contents, volume.settings);
     const totalBytes = sizeBytes ?? (await repositories.sizeOf(access, id, signal));
@@ -67,9 +69,16 @@ export function restoreRunner({ repositories, accessOf, hostname, clock }: Resto
     return {
       backup,
       ...(operation.group && moment && { asOfMs: moment.beganAtMs }),
+      ...(isForgotten(stamp, volume.data) && { asOfMs: 0 }),
       ...(writer && { hostname: writer }),
     };
   };
+}
+
+/** Whether restored managers do not know the generation of a backup, so that its data may be older than the backup's time. */
+function isForgotten(stamp: VolumeStamp | undefined, data: VolumeData | undefined): boolean {
+  if (stamp === undefined || !data?.isUnconfirmed) return false;
+  return stamp.uid !== data.stamp.uid || stamp.generation > data.stamp.generation;
 }
 
 /** Without an id, all volumes of the operation come to the same moment, because each applies this rule. */

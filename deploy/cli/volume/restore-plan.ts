@@ -62,6 +62,7 @@ function effectLines({ Volumes }: RestorePlan): string[] {
 function dueJobsText(jobs: readonly string[]): string {
   return [
     `Due again: ${jobs.join(', ')}. The data is older than the last run, which the next "shoal deploy" repeats.`,
+    '           Services that wait for its completion are stopped until then.',
     '           To undo a migration instead, follow the restore with "shoal stack rollback".',
   ].join('\n');
 }

@@ -12,7 +12,7 @@ import type { Change } from '../../store/changes.ts';
 import { awaitDirectories, awaitedReaders } from './directories.ts';
 import { fail } from './going-back.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
-import { causeOfLostRun, repeatLostRuns } from './lost-runs.ts';
+import { causeOfLostRun, causeOfUnfitRollback, repeatLostRuns } from './lost-runs.ts';
 import { isWritten, Members, type WrittenMember } from './members.ts';
 import { movedPortsOf } from './moved-ports.ts';
 import { restartsOf } from './restarts.ts';
@@ -33,7 +33,8 @@ import { planWrites, whyImpossible, withEntries } from './writes.ts';
 
 export function begin(input: StepInput): Step {
   const { view, deployment } = input;
-  const cause = whyImpossible(input, new Members(view, deployment));
+  const members = new Members(view, deployment);
+  const cause = whyImpossible(input, members) ?? causeOfUnfitRollback(input, members);
   if (cause !== undefined) return fail(input, cause);
   const steps = stepsLeftRunning(view, deployment, input.nowMs);
   if (steps.length > 0)

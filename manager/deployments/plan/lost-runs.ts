@@ -1,5 +1,7 @@
 import { endedAtMs } from '#scheduler/slots.ts';
-import { type LostRun, lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
+import { awaitedRunOf, type LostRun, lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
+import { awaitedStepsOf } from '../../orchestrator/due-jobs/holds.ts';
+import { ServiceState } from '../../orchestrator/service-state.ts';
 import { newestOf } from '../../orchestrator/slots.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import { isWritten, type Member, type Members } from './members.ts';
@@ -24,13 +26,33 @@ export function causeOfLostRun(input: StepInput, members: Members): Cause | unde
   return { service: name, message: `job ${name}: ${text}` };
 }
 
+/** Fails a rollback before it changes anything if its services would wait for a run, because a rollback starts none. */
+export function causeOfUnfitRollback({ view, deployment }: StepInput, members: Members): Cause | undefined {
+  if (deployment.spec.restores === undefined) return undefined;
+  const awaited = members.all.flatMap(({ wanted }) => awaitedStepsOf(view, wanted));
+  for (const step of new Set(awaited)) {
+    const spec = members.byName(step.spec.name)?.wanted;
+    const lost = spec && awaitedRunOf(new ServiceState(view, { ...step, spec, withoutRun: true }));
+    if (!lost) continue;
+    const remedy =
+      'Roll back to the deployment that fits the data, or run "shoal deploy", which repeats the job';
+    return {
+      service: spec.name,
+      message: `job ${spec.name} is due in that version, too: ${lostRunText(lost)}. ${remedy}`,
+    };
+  }
+  return undefined;
+}
+
 /**
  * Has the deployment repeat its runs that a failover has met. A run that began before the failover and ended after it may have
  * left any part of its writes, so neither the old nor the new versions are known to fit the data.
  */
 export function repeatLostRuns(input: StepInput, members: Members): Step | undefined {
   const { status } = input.deployment;
-  const losses = lossesOf(input, members).filter(({ member }) => isWritten(member));
+  const losses = lossesOf(input, members).filter(
+    ({ member }) => isWritten(member) || status.stage === 'observing',
+  );
   if (losses.length === 0) return undefined;
   // If a new leader's clock is behind, an earlier run would count as lost, too.
   const fromMs = Math.max(...losses.map(({ rewind }) => rewind.atMs));

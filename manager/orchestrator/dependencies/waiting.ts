@@ -9,6 +9,7 @@ import { TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { ReconcileContext } from '../controller.ts';
+import { type Hold, holdOf, outlookOfHold } from '../due-jobs/holds.ts';
 import { isAutomaticRollback } from '../rollout/verdicts.ts';
 import { currentUpdateOf, ServiceState } from '../service-state.ts';
 import { isUnplaced } from '../slots.ts';
@@ -19,7 +20,7 @@ import { isWrittenInOrder } from './origin.ts';
 
 /*
  * The label `shoal.depends-on`. The first tasks of a service, each run of a job and each update wait for the dependencies.
- * Once a task has passed, no other one waits, and none is stopped if a dependency fails.
+ * Once a task has passed, no other one waits, and none is stopped if a dependency fails, unless a step's run is lost (due-jobs/holds.ts).
  */
 
 /** Why tasks or an update wait for a dependency. */
@@ -47,17 +48,29 @@ interface Waiter extends Moment {
   readonly chain: readonly ServiceId[];
 }
 
-/** Returns why the first tasks of a service, or of a job's run, must wait; undefined if they need not. */
+/** Returns why the first tasks of a service, of a job's run, or after the loss of a step's run must wait; undefined if they need not. */
 export function waitOfFirstTasks(
   view: StoreView,
   service: Service,
   { nowMs, isForecast = false }: Moment,
   chain: readonly ServiceId[] = [],
 ): Wait | undefined {
-  if (settingsOf(service.spec).dependsOn === undefined || hasBegun(view, service)) return undefined;
+  if (settingsOf(service.spec).dependsOn === undefined) return undefined;
+  const hold = holdOf(view, service);
+  if (hold !== undefined) return waitOfHold(hold);
+  if (hasBegun(view, service)) return undefined;
   const sinceMs = isForecast ? undefined : requestedAtMs(view, service);
   const isUpdate = sinceMs !== undefined && isJob(service.spec.mode) && service.previousSpec !== undefined;
   return waitOf({ view, service, nowMs, sinceMs, isUpdate, chain });
+}
+
+function waitOfHold(hold: Hold): Wait {
+  const reason = `waits for ${hold.step.service.spec.name} to run again`;
+  const outlook = outlookOfHold(hold);
+  if (outlook === 'failed') return { reason, failure: 'that run has failed', isProgressing: false };
+  return outlook === 'undecided'
+    ? { reason, failure: 'only a deployment starts that run', isProgressing: false }
+    : { reason, isProgressing: outlook === 'running' };
 }
 
 /** Returns why the update of a service must not replace its first task yet; undefined if it may. */

@@ -4,6 +4,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { openLossesOf } from '#proto/types/volumes/losses.ts';
+import { forgottenReplacement } from '#proto/types/volumes/replacements.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -64,7 +65,7 @@ function planVolume(
   const stored = view.volumes.get(name);
   const before = stored ? rowOf(stored) : { id: name, users: [], copies: [], outcomes: [] };
   const sharedLabels = sharesLabels && stored && sharedLabelsOf(view, stored);
-  const row = { ...nextRow(view, before, uses), ...(sharedLabels && { sharedLabels }) };
+  const row = { ...nextRow(view, before, uses, nowMs), ...(sharedLabels && { sharedLabels }) };
   const keptUntilMs = isEmpty(row)
     ? Math.max(0, ...row.outcomes.map(({ endedAtMs }) => endedAtMs + OUTCOME_KEPT_MS))
     : Number.POSITIVE_INFINITY;
@@ -78,7 +79,7 @@ export function rowOf({ version: _, createdAtMs: _created, updatedAtMs: _updated
   return row;
 }
 
-function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
+function nextRow(view: StoreView, before: Row, uses: readonly Use[], nowMs: number): Row {
   const {
     labels: _labels,
     sharedLabels: _sharedLabels,
@@ -94,13 +95,14 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
   const wasRemoved = hasTracesOfRemoved({ ...before, copies }, uses);
   const known = { ...before, copies, labels: labels ?? {}, wasRemoved };
   const data = dataOf(view, known, uses);
+  const forgotten = newerCopyOf(known) && { replacement: forgottenReplacement(data?.replacement, nowMs) };
   const createdBy = isEmpty(before) || isOnlyBackup(before) ? creatorOf(uses) : before.createdBy;
   return {
     ...kept,
     copies,
     users: usersOf(view, known, uses, data),
     ...(labels && { labels }),
-    ...(data && { data }),
+    ...(data && { data: { ...data, ...forgotten } }),
     // A later service must not get the files of a project that has gone.
     ...(files && uses.length > 0 && { files }),
     ...(createdBy !== undefined && { createdBy }),

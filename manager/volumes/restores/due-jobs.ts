@@ -5,7 +5,7 @@ import { lostRunOf } from '../../orchestrator/due-jobs/due.ts';
 import { ServiceState } from '../../orchestrator/service-state.ts';
 import type { StoreView } from '../../store/view.ts';
 
-/** Returns the jobs that are due again if volumes go back to these times, which are keyed by their names. */
+/** Returns the jobs that wait for a deployment if volumes go back to these times, which are keyed by their names. */
 export function dueJobsAfter(
   view: StoreView,
   times: ReadonlyMap<string, number>,
@@ -14,10 +14,11 @@ export function dueJobsAfter(
     const asOfMs = times.get(id);
     if (asOfMs === undefined) return undefined;
     const earlier = rewindsOf(data?.replacement);
-    return { kind: 'restore', operationId: 0, atMs: Number.POSITIVE_INFINITY, asOfMs, earlier };
+    const isAutomatic = data?.isUnconfirmed === true;
+    return { kind: 'restore', operationId: 0, atMs: Number.POSITIVE_INFINITY, asOfMs, earlier, isAutomatic };
   };
-  const due = [...view.services.all()].filter((service) =>
-    lostRunOf(new ServiceState(view, service), planned),
+  const due = [...view.services.all()].filter(
+    (service) => lostRunOf(new ServiceState(view, service), planned)?.isRepeatedAtOnce === false,
   );
   return due.length === 0 ? {} : { DueJobs: due.map(({ spec }) => spec.name).sort() };
 }

@@ -17,6 +17,19 @@ export function rewindsOf(replacement: Replacement | undefined): Rewind[] {
   return [last, ...earlier];
 }
 
+/**
+ * Returns the replacement that stands for the generations which managers have forgotten, because they were restored from a
+ * backup. Any of them may have been a restore or a failover.
+ */
+export function forgottenReplacement(known: Replacement | undefined, nowMs: number): Replacement {
+  const earlier = rewindsOf(known).slice(0, EARLIER_REWINDS_MAX);
+  return {
+    ...{ kind: 'failover', operationId: 0, atMs: nowMs, asOfMs: 0, isAutomatic: true },
+    ...(earlier.length > 0 && { earlier }),
+    ...(known?.hostname && { hostname: known.hostname }),
+  };
+}
+
 /** Returns the replacements since the data last had all writes of a period, the newest first; none if it has them now. */
 export function rewindsWithout(replacement: Replacement | undefined, period: Period): Rewind[] {
   const rewinds = rewindsOf(replacement);

@@ -135,9 +135,9 @@ export interface VolumeData {
 export interface Rewind {
   readonly kind: 'restore' | 'failover' | 'reset';
   readonly atMs: number;
-  /** The new data had all writes from before this time, and may lack later ones; 0 after a reset. */
+  /** The new data had all writes from before this time, and may lack later ones; 0 after a reset, or if the managers cannot tell. */
   readonly asOfMs: number;
-  /** The leader began it, because the data's node was lost. */
+  /** No user chose it to undo writes: the leader began it, or it gave restored managers their data. */
   readonly isAutomatic?: boolean;
 }
 

@@ -62,6 +62,7 @@ test('migrations: the schema fits the code after a failed deployment, a restore 
   t.regex(await lab.shoal('backup restore shop --yes'), /Due again: shop_migrate/);
   t.regex((await lab.swarm.shoal('m1', 'status')).out, /job shop_migrate is due again/);
   t.is(await schemaOf(lab), '1');
+  t.notRegex(await lab.docker('m1', 'service', 'ps', '--format={{.CurrentState}}', 'shop_web'), /Running/);
   const beforeMs = Date.now();
   t.regex(await succeed('2'), /job shop_migrate is due again/);
   t.is(await schemaOf(lab), '1 2');

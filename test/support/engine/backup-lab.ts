@@ -72,9 +72,13 @@ export class BackupLab implements AsyncDisposable {
   }
 
   async restore(job: StepJob): Promise<VolumeBackup | undefined> {
+    return (await this.download(job)).backup;
+  }
+
+  download(job: StepJob): ReturnType<ReturnType<typeof restoreRunner>> {
     const accessOf = (): Promise<RepositoryAccess> => Promise.resolve(this.access);
     const modules = { repositories: this.repositories, accessOf, hostname: 'w1', clock: systemClock };
-    return (await restoreRunner(modules)(job)).backup;
+    return restoreRunner(modules)(job);
   }
 
   async ids(): Promise<string[]> {

@@ -6,6 +6,7 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import { lostHostText } from '../../../orchestrator/dependencies/lost-hosts.ts';
 import { waitOfFirstTasks } from '../../../orchestrator/dependencies/waiting.ts';
+import { holdOf } from '../../../orchestrator/due-jobs/holds.ts';
 import { shownTask } from '../../../orchestrator/explain/task-reason.ts';
 import { writtenDataOf } from '../../../orchestrator/lifecycle.ts';
 import { isServer, lacksRestart } from '../../../orchestrator/roles.ts';
@@ -22,6 +23,7 @@ import {
 import { servicesOfStack, stackOf } from '../../../orchestrator/stacks.ts';
 import { decideRestart } from '../../../orchestrator/succession.ts';
 import { isReplaceable } from '../../../orchestrator/update-progress.ts';
+import { dueKey } from './due-jobs.ts';
 import { obstacleKeyOf } from './nodes.ts';
 import { oomReasonOf } from './oom-kills.ts';
 
@@ -135,6 +137,8 @@ function patienceMsOf(state: ServiceState, slot: Slot, task: Task, nowMs: number
 }
 
 function causeOf(state: ServiceState, slot: Slot): string | undefined {
+  const hold = holdOf(state.view, state.service);
+  if (hold !== undefined) return dueKey(hold.step.service.id);
   const places = [
     slot.tasks.findLast(({ nodeId }) => nodeId !== undefined)?.nodeId,
     ...state.volumesOf(slot.key).map(({ data }) => data?.nodeId),

@@ -106,7 +106,7 @@ function replacementOf(
   return {
     ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(view, volume) },
     ...(former && { former }),
-    ...(isAutomatic && { isAutomatic }),
+    ...((isAutomatic || data?.isUnconfirmed) && { isAutomatic: true }),
     ...(earlier.length > 0 && { earlier }),
     ...(operation.status?.hostname && { hostname: operation.status.hostname }),
   };
