@@ -64,6 +64,23 @@ export class Disk implements AsyncDisposable {
     await this.#mount();
   }
 
+  /** Copies the disk as it is now, as a provider's snapshot of a running server does. */
+  async takeSnapshot(): Promise<void> {
+    await this.stall();
+    try {
+      await runCommand(['cp', '--sparse=always', this.#file, `${this.#file}.other`]);
+    } finally {
+      await this.resume();
+    }
+  }
+
+  /** Exchanges the disk and its snapshot. The disk must not be mounted. */
+  swapWithSnapshot(): void {
+    renameSync(this.#file, `${this.#file}.new`);
+    renameSync(`${this.#file}.other`, this.#file);
+    renameSync(`${this.#file}.new`, `${this.#file}.other`);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.resume();
     await runIgnoringErrors(['umount', '--recursive', '--lazy', this.#target]);

@@ -1,6 +1,13 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { checkReported, checkSchema, Model, type Rewind, withAll } from '../chaos/histories/model.ts';
+import {
+  checkReported,
+  checkSchema,
+  checkWaited,
+  Model,
+  type Rewind,
+  withAll,
+} from '../chaos/histories/model.ts';
 import { planOf } from '../chaos/histories/plan.ts';
 
 const ALL = [1, 2, 3, 4, 5, 6, 7, 8, 9];
@@ -90,6 +97,30 @@ test('history model: a drill has the backup, and changes nothing in production',
   t.deepEqual(model.check(both(ALL)), []);
 });
 
+test("history model: production must not have a drill's write, even after a restore", (t) => {
+  const model = modelOf(ALL);
+  model.confirmInDrill(100);
+  t.like(
+    t.throws(() => model.check(both([1, 2, 100, 9]), [restoreOf(model)])),
+    { rule: 'drill' },
+  );
+  t.deepEqual(model.check(both(ALL)), []);
+});
+
+test('history model: a reachable database confirms writes from the beginning of a span to its end', (t) => {
+  const model = modelOf([1_000, 2_000, 3_000, 6_000]);
+  model.checkReachable({ fromMs: 0, untilMs: 45_000 });
+  for (const [fromMs, untilMs] of [
+    [-15_000, 30_000],
+    [0, 55_000],
+    [0, 61_000],
+  ] as const)
+    t.like(
+      t.throws(() => model.checkReachable({ fromMs, untilMs })),
+      { rule: 'reachable' },
+    );
+});
+
 test('history model: reports cover every lost write', (t) => {
   const lost = [2, 3, 4].map(writeOf);
   checkReported(lost, 'data', [{ fromMs: 25, untilMs: 40 }]);
@@ -99,6 +130,8 @@ test('history model: reports cover every lost write', (t) => {
 
 test('history model: the schema is that of the code', (t) => {
   checkSchema(2, 2);
+  checkWaited([]);
+  t.throws(() => checkWaited([2]), { message: /^version 2 has run on an older schema/ });
   t.like(
     t.throws(() => checkSchema(1, 2)),
     { rule: 'schema' },
@@ -108,6 +141,6 @@ test('history model: the schema is that of the code', (t) => {
 test('history plans: a seed repeats its plan, all actions occur, and restores have a backup', (t) => {
   t.deepEqual(planOf(7), planOf(7));
   const plans = Array.from({ length: 60 }, (_, seed) => planOf(seed).actions.map(({ kind }) => kind));
-  t.is(new Set(plans.flat()).size, 13);
+  t.is(new Set(plans.flat()).size, 16);
   for (const kinds of plans) t.notRegex(kinds.join().replace(/backup.*/, ''), /restore|drill|dead-disk/);
 });

@@ -1,14 +1,16 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createParts } from '#test/support/engine/restic-repository.ts';
-import { readAt } from './client.ts';
-import type { History } from './history.ts';
+import { readAt, writeAt } from './client.ts';
+import { type History, NODES } from './history.ts';
 import { type Moment, withAll } from './model.ts';
-import type { Restore } from './plan.ts';
+import type { Drill, Restore } from './plan.ts';
 
 /** A machine in no swarm, which only histories with a drill have. */
 export const SPARE = 'w3';
 const PASSWORD = 'histories';
+/** No client of production writes this number. */
+const DRILL_WRITE = 1_000_000;
 
 export async function backUp(history: History): Promise<void> {
   const command = history.backup ? 'shoal backup now' : prepareBackups(history);
@@ -43,7 +45,7 @@ const RESTORES: Readonly<Record<Restore['form'], (history: History) => Promise<v
     const { files, operator } = history;
     await operator.run(`shoal volume restore ${files.volume} --as ${files.volume}2`);
     files.volume += '2';
-    await history.deploy('none');
+    await history.deploy('none', 'shoal deploy --yes --accept data-left:db');
   },
   async removed(history) {
     const volumes = await history.operator.volumes();
@@ -80,17 +82,21 @@ async function goBack(history: History, to: Moment, work: () => Promise<unknown>
 }
 
 /** Restores the cluster on the spare machine, while production goes on. The drill is the last to attempt a backup. */
-export async function drill(history: History): Promise<void> {
+export async function drill(history: History, { isDeclared, isOvertaken }: Drill): Promise<void> {
   const { operator, lab, model } = history;
+  const { address } = lab.cluster.node(SPARE);
   const command = swarmRestoreOf(history);
-  if (!(await operator.runIfKnown(`${command} --trial`, SPARE))) await operator.run(command, SPARE);
+  if (!isDeclared || !(await operator.runIfKnown(`${command} --trial`, SPARE)))
+    await operator.run(command, SPARE);
   await operator.run('shoal volume restore --lost --yes', SPARE);
   await operator.until('the drill answers', async () => {
-    const reading = await readAt(lab.cluster.node(SPARE).address);
+    const reading = await readAt(address);
     if (reading !== undefined) model.checkCopy(reading.rows, lastBackupOf(history));
     return reading !== undefined;
   });
-  await backUp(history);
+  model.confirmInDrill(DRILL_WRITE);
+  await operator.until('the drill confirms a write', () => writeAt(address, DRILL_WRITE));
+  if (isOvertaken) await backUp(history);
   await operator.try('shoal backup now', SPARE);
   await lab.server(SPARE).powerOff();
 }
@@ -99,7 +105,7 @@ export async function drill(history: History): Promise<void> {
 export async function disaster(history: History): Promise<void> {
   const { operator, lab, client } = history;
   await goBack(history, lastBackupOf(history), async () => {
-    await Promise.all(['m1', 'w1', 'w2'].map((node) => lab.server(node).powerOff()));
+    await Promise.all(NODES.map((node) => lab.server(node).powerOff()));
     await lab.server(SPARE).powerOn('empty');
     operator.manager = SPARE;
     client.addresses = [lab.cluster.node(SPARE).address];
@@ -112,7 +118,7 @@ function swarmRestoreOf(history: History): string {
   return `shoal swarm restore --repository ${repositoryOf(history)} --advertise-addr ${history.lab.cluster.node(SPARE).address}`;
 }
 
-function lastBackupOf({ backup }: History): Moment {
+export function lastBackupOf({ backup }: History): Moment {
   if (backup === undefined) throw new Error('the plan needs a backup before this action');
   return backup;
 }

@@ -9,6 +9,8 @@ const ANSWER_MS_MAX = 10_000;
 
 export interface Reading {
   readonly schema: number;
+  /** The versions of the code that have found an older schema. */
+  readonly early: readonly number[];
   readonly rows: Rows;
 }
 
@@ -51,7 +53,7 @@ export class Client implements AsyncDisposable {
 
   async #write(number: number): Promise<void> {
     const sentMs = Date.now();
-    if ((await ask(this.#address(), `write ${number}`)) === undefined) return void this.#failures++;
+    if (!(await writeAt(this.#address(), number))) return void this.#failures++;
     this.#model.confirm({ number, sentMs, confirmedMs: Date.now() });
     this.servedMs = sentMs;
     this.confirmed++;
@@ -68,13 +70,20 @@ export class Client implements AsyncDisposable {
   }
 }
 
+/** Returns whether the write was confirmed. */
+export async function writeAt(address: string, number: number): Promise<boolean> {
+  return (await ask(address, `write ${number}`)) !== undefined;
+}
+
 export async function readAt(address: string): Promise<Reading | undefined> {
   const lines = (await ask(address, 'read'))?.map((line) => line.split(' '));
   if (lines === undefined) return undefined;
-  const { schema, ...rows } = Object.fromEntries(
-    lines.map(([name = '', ...words]) => [name, words.map(Number)]),
-  );
-  return { schema: schema?.[0] ?? 0, rows };
+  const {
+    schema,
+    early = [],
+    ...rows
+  } = Object.fromEntries(lines.map(([name = '', ...words]) => [name, words.map(Number)]));
+  return { schema: schema?.[0] ?? 0, early, rows };
 }
 
 /** Returns the lines before the confirmation, or undefined if none comes. */

@@ -25,6 +25,7 @@ store() {
 
 list() {
   echo schema $(cat /data/db/schema)
+  echo early $(cat /data/db/early 2>/dev/null)
   echo data $(cat /data/db/rows)
   case $SECOND in
     log) echo second $(cat /second/rows) ;;
@@ -37,6 +38,7 @@ answer() {
     case $verb in
       write) store "$number" ;;
       read) list ;;
+      use) [ "$number" -le "$(cat /data/db/schema)" ] || echo "$number" >/data/db/early ;;
       migrate) echo "$number" >/data/db/next; mv /data/db/next /data/db/schema; sync -f /data ;;
     esac
     echo ok
@@ -45,6 +47,11 @@ answer() {
 
 migrate() {
   until echo "migrate $VERSION" | timeout 20 nc -w 3 db 5000 | grep -q ok; do sleep 1; done
+}
+
+# The application's code. The database notes it if the schema is too old for it.
+use() {
+  while sleep 1; do echo "use $VERSION" | timeout 5 nc -w 1 db 5000 >/dev/null 2>&1 || :; done
 }
 
 dump() {

@@ -2,16 +2,28 @@ import { join } from 'node:path';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import type { Lab } from '../lab.ts';
 import { Client, type Reading } from './client.ts';
-import { checkSchema, Model, type Moment, type Rewind, rangesOf, type Span, type Write } from './model.ts';
+import {
+  checkReported,
+  checkSchema,
+  checkWaited,
+  Model,
+  type Moment,
+  type Rewind,
+  rangesOf,
+  type Span,
+  type Write,
+} from './model.ts';
 import { Operator } from './operator.ts';
-import type { Deployment, Project } from './plan.ts';
+import type { Deployment, Project, Role } from './plan.ts';
 import { firstRowsOf, ProjectFolder, swarmLabelsOf, writeImageContext } from './project.ts';
+
+export const NODES = ['m1', 'w1', 'w2'] as const;
 
 /** Enough for two moments to differ by more than the write that was under way. */
 const WRITES_BETWEEN_ACTIONS = 3;
 /** The commands after `next:` that change something. Those of the first kind ask before. */
 const ASKING = /^shoal (volume (failover|restore|reset)|swarm resume|deploy)\b/;
-const CHANGING = /^(shoal|docker) (volume (acknowledge|move)|node (rm|update))\b/;
+const CHANGING = /^(shoal|docker) (volume (acknowledge|move|keep)|node (rm|update))\b/;
 
 /** The state of one history, and the steps that its actions share. */
 export class History implements AsyncDisposable {
@@ -49,7 +61,7 @@ export class History implements AsyncDisposable {
     );
     await operator.run(`shoal swarm update ${labels.join(' ')}`);
     if (project.mayUseManager) await operator.run('docker node update --availability pause m1');
-    this.client.addresses = ['m1', 'w1', 'w2'].map((node) => lab.cluster.node(node).address);
+    this.client.addresses = NODES.map((node) => lab.cluster.node(node).address);
     await this.deploy('none');
     if (project.mayUseManager) await operator.run('docker node update --availability active m1');
   }
@@ -66,9 +78,29 @@ export class History implements AsyncDisposable {
     return volume;
   }
 
-  /** Returns the commands after `next:` that do more than show something, the most urgent first. */
-  async advice(): Promise<string[]> {
-    const commands = new Set((await this.operator.problems()).map(({ Next }) => Next));
+  /** Returns the volumes to which the database writes. `web` has the image's volume too, and writes nothing to it. */
+  async writtenVolumes(): Promise<VolumeView[]> {
+    const volumes = this.project.second === 'unused' ? [await this.volume()] : await this.operator.volumes();
+    return volumes.filter(({ Users }) => Users.some(({ Service }) => Service === 'shop_db'));
+  }
+
+  /** Throws unless status reports a loss of each volume that covers these writes. */
+  async checkReport(lost: readonly Write[]): Promise<void> {
+    const reports = (await this.operator.problems()).filter(({ Kind }) => Kind === 'writes-lost');
+    for (const { Name, Losses = [] } of await this.writtenVolumes()) {
+      const shown = reports.some(({ Summary }) => Summary.includes(Name)) ? Losses : [];
+      checkReported(
+        lost,
+        Name,
+        shown.map(({ From, Until }) => ({ fromMs: Date.parse(From), untilMs: Date.parse(Until) })),
+      );
+    }
+  }
+
+  /** Returns the commands after `next:` that do more than show something, the most urgent first; optionally for one kind of problem. */
+  async advice(kind?: string): Promise<string[]> {
+    const problems = (await this.operator.problems()).filter(({ Kind }) => Kind === (kind ?? Kind));
+    const commands = new Set(problems.map(({ Next }) => Next));
     return [...commands].flatMap((next) =>
       ASKING.test(next) ? `${next} --yes` : CHANGING.test(next) ? next : [],
     );
@@ -91,13 +123,14 @@ export class History implements AsyncDisposable {
   /** Lets the model judge what the application has. Returns the writes that a rewind has dropped. */
   async check(rewinds: readonly Rewind[] = []): Promise<Write[]> {
     let lost: Write[] = [];
-    await this.#read(({ rows }) => {
+    await this.#read(({ rows, early }) => {
       this.note(
         `  read ${Object.entries(rows)
           .map(([volume, each]) => `${volume}: ${rangesOf(each)}`)
           .join('; ')}`,
       );
       lost = this.model.check(rows, rewinds);
+      checkWaited(early);
     });
     if (lost.length > 0) this.note(`  gone: ${rangesOf(lost.map(({ number }) => number))}`);
     return lost;
@@ -114,4 +147,9 @@ export class History implements AsyncDisposable {
   #read(judge: (reading: Reading) => void): Promise<void> {
     return this.operator.until('the application answers', () => this.client.read(judge));
   }
+}
+
+/** Returns the node that has this role while the data is on the volume's node. */
+export function nodeOf(role: Role, { Node = '' }: VolumeView): string {
+  return { data: Node, other: Node === 'w1' ? 'w2' : 'w1', manager: 'm1' }[role];
 }

@@ -4,9 +4,16 @@ const RULES = {
   kept: 'no write is lost without a destroyed disk, a node that vanished unannounced, or consent',
   moment: 'a restore with exit 0 gives one moment of production, in all volumes',
   promise: 'after "No problems", a loss ends as the labels promise, and every loss is reported',
-  schema: 'after a deployment with exit 0, the schema fits the code',
+  schema: 'after a deployment with exit 0 the schema fits the code, and no service runs on an older one',
+  snapshot:
+    'older data continues only after a decision or with a reported loss, and then from the newest copy',
+  reachable: 'a database stays reachable while only a daemon hangs',
+  drill: "a drill's data never passes for production's",
 } as const;
 type Rule = keyof typeof RULES;
+
+/** A client on a busy machine waits less. A lease that ends, or a failover, takes longer. */
+const SILENCE_MS_MAX = 20_000;
 
 export class Violation extends Error {
   readonly rule: Rule;
@@ -48,6 +55,8 @@ export class Model {
   readonly #writes = new Map<number, Write>();
   /** Writes that a moment has caught between two volumes. */
   readonly #torn = new Set<number>();
+  /** Writes that only the cluster of a drill has confirmed. */
+  readonly #ofDrills = new Set<number>();
   #rows: Rows;
 
   /** `first` are the rows of init scripts and of the project's folders. */
@@ -64,6 +73,19 @@ export class Model {
     this.#rows = mapRows(this.#rows, (rows) => [...rows, write.number]);
   }
 
+  confirmInDrill(number: number): void {
+    this.#ofDrills.add(number);
+  }
+
+  /** Throws unless writes were confirmed all through the span. */
+  checkReachable({ fromMs, untilMs }: Span): void {
+    const confirmed = [...this.#writes.values()].map(({ confirmedMs }) => confirmedMs);
+    const times = [fromMs, ...confirmed.filter((ms) => fromMs < ms && ms < untilMs), untilMs];
+    const silenceMs = Math.max(...times.slice(1).map((ms, index) => ms - (times[index] as number)));
+    if (silenceMs > SILENCE_MS_MAX)
+      throw new Violation('reachable', `no write was confirmed for ${Math.round(silenceMs / 1_000)} s`);
+  }
+
   /** Call it when no write of the span is under way, and before the next `check`. */
   momentOf(span: Span): Moment {
     const isSent = (number: number): boolean => this.#write(number).sentMs <= span.untilMs;
@@ -72,6 +94,8 @@ export class Model {
 
   /** Throws unless the rows are all confirmed ones, or what one of the rewinds leaves. Returns the writes that are gone. */
   check(read: Rows, rewinds: readonly Rewind[] = []): Write[] {
+    const foreign = [...this.#ofDrills.intersection(new Set(Object.values(read).flat()))];
+    if (foreign.length > 0) throw new Violation('drill', `production has the drill's ${rangesOf(foreign)}`);
     const found = this.#confirmedOf(read);
     const faults =
       rewinds.length > 0
@@ -150,6 +174,11 @@ export function checkReported(lost: readonly Write[], volume: string, spans: rea
 
 export function checkSchema(schema: number, code: number): void {
   if (schema !== code) throw new Violation('schema', `version ${code} runs on schema ${schema}`);
+}
+
+/** `early` are the versions that have sent a request while the schema was older. */
+export function checkWaited(early: readonly number[]): void {
+  if (early.length > 0) throw new Violation('schema', `version ${early[0]} has run on an older schema`);
 }
 
 /** Returns a text such as `1..4 7`. */

@@ -67,15 +67,34 @@ export class Operator implements Disposable {
     await this.run(`docker swarm join --token ${JoinTokens.Worker} ${address}:${CONTROL_PORT}`, node);
   }
 
-  async problems(): Promise<ProblemView[]> {
+  /** Returns the problems with their effects, except for those of these kinds. */
+  async problems(ignored: readonly string[] = []): Promise<ProblemView[]> {
     const { Problems } = await callApi(this.#client(), 'GET /shoal/status', { signal: timeLimit() });
-    return Problems.flatMap((problem) => [problem, ...problem.Effects]);
+    const counts = ({ Kind }: ProblemView): boolean => !ignored.includes(Kind);
+    return Problems.filter(counts).flatMap((problem) => [problem, ...problem.Effects.filter(counts)]);
   }
 
   /** Returns the volumes that services use. */
   async volumes(): Promise<VolumeView[]> {
-    const volumes = await callApi(this.#client(), 'GET /shoal/volumes', { signal: timeLimit() });
-    return volumes.filter(({ Users, Followed }) => Followed && Users.length > 0);
+    return (await this.allVolumes()).filter(({ Users, Followed }) => Followed && Users.length > 0);
+  }
+
+  allVolumes(): Promise<readonly VolumeView[]> {
+    return callApi(this.#client(), 'GET /shoal/volumes', { signal: timeLimit() });
+  }
+
+  async untilManaged(): Promise<void> {
+    await this.until('the manager answers', async () => (await this.nodeStates()).length > 0);
+  }
+
+  /** Whether the three nodes of production, and the volumes of its services, are ready. */
+  async isWhole(): Promise<boolean> {
+    if ((await this.nodeStates()).join() !== 'ready,ready,ready') return false;
+    return (await this.volumes()).every(({ State }) => State === 'ready');
+  }
+
+  async untilWhole(): Promise<void> {
+    await this.until('all nodes and volumes are ready', () => this.isWhole());
   }
 
   /** Returns the states of all nodes; none while the manager does not answer. */

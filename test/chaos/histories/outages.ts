@@ -1,20 +1,15 @@
+import { signalDaemon } from '#deploy/local/daemon.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { goBackBy } from './backups.ts';
-import type { History } from './history.ts';
-import {
-  checkReported,
-  type Moment,
-  type Rewind,
-  type Span,
-  Violation,
-  type Write,
-  withAll,
-} from './model.ts';
+import { type History, nodeOf } from './history.ts';
+import { type Moment, type Rewind, type Span, Violation, withAll } from './model.ts';
 import type { Outage } from './plan.ts';
-import { STANDBY_MS } from './project.ts';
+import { continuesByItself, STANDBY_MS } from './project.ts';
 
+/** A silent node is down after this time. */
+const DOWN_MS = 20_000;
 /** A node is down after 15 seconds, and its lease ends 40 seconds later. */
-const LATE_MS = 65_000;
+export const LATE_MS = 65_000;
 /** How long the operator waits for "No problems". If they stay, nothing is promised. */
 const CALM_MS_MAX = 30_000;
 /** While all nodes run and status does not complain, a copy is renewed within this time, also on a busy machine. */
@@ -35,7 +30,7 @@ interface Scene extends Outage {
 /** Takes a node away, brings it back, and judges what has become of the data. */
 export async function runOutage(history: History, outage: Outage): Promise<void> {
   const { operator } = history;
-  const drained = outage.isAlone && outage.target === 'data' && otherWorkerOf(await history.volume());
+  const drained = outage.isAlone && outage.target === 'data' && nodeOf('other', await history.volume());
   if (drained) await operator.run(`docker node update --availability drain ${drained}`);
   const scene = await sceneOf(history, { ...outage, isAlone: drained !== false });
   await new Absence(history, scene).run(async () => {
@@ -49,24 +44,20 @@ async function sceneOf(history: History, outage: Outage): Promise<Scene> {
   let problems: string[] = [];
   const isCalm = await operator.sees(
     async () => {
-      const found = (await operator.problems()).filter(({ Kind }) => !PAST_PROBLEMS.includes(Kind));
+      const found = await operator.problems(PAST_PROBLEMS);
       problems = found.map(({ Summary, Cause }) => `${Summary} (${Cause})`);
       return problems.length === 0;
     },
     outage.isAlone ? 0 : CALM_MS_MAX,
   );
   const volume = await history.volume();
-  const node = { data: volume.Node ?? '', other: otherWorkerOf(volume), manager: 'm1' }[outage.target];
+  const node = nodeOf(outage.target, volume);
   // Without the state of its only manager the cluster is gone, which is the action `disaster`.
   const kind = node === 'm1' && ['dead-disk', 'rejoin'].includes(outage.kind) ? 'power-cut' : outage.kind;
   note(
     `  status: ${problems.join('; ') || 'No problems'}; data on ${volume.Node}, copy ${JSON.stringify(volume.Standby)}`,
   );
   return { ...outage, kind, node, hasData: node === volume.Node, isCalm, volume, beganMs: Date.now() };
-}
-
-function otherWorkerOf({ Node }: VolumeView): string {
-  return Node === 'w1' ? 'w2' : 'w1';
 }
 
 class Absence {
@@ -82,9 +73,7 @@ class Absence {
     this.#history = history;
     this.#scene = scene;
     this.#isAutomatic =
-      scene.hasData &&
-      ['power-cut', 'dead-disk'].includes(scene.kind) &&
-      ['standby', 'restore'].includes(history.project.policy);
+      scene.hasData && ['power-cut', 'dead-disk'].includes(scene.kind) && continuesByItself(history.project);
   }
 
   async run(afterReturn: () => Promise<void>): Promise<void> {
@@ -106,7 +95,7 @@ class Absence {
     const left = history.model.momentOf({ fromMs: beganMs, untilMs: this.#goneMs });
     const lost = await history.check(this.#rewinds(span));
     if (lost.length === 0 || this.#givenUp?.Recovery === 'restore') return;
-    await this.#checkReport(lost);
+    await history.checkReport(lost);
     if (takesAside && kind !== 'dead-disk') await this.#takeAside(withAll(left, lost));
   }
 
@@ -126,6 +115,7 @@ class Absence {
     const server = lab.server(node);
     if (kind === 'shutdown') return server.shutDown();
     if (kind === 'stopped-daemon') return server.stop('SIGTERM');
+    if (kind === 'frozen-daemon') return void (await signalDaemon(server.node, 'SIGSTOP'));
     if (kind === 'power-cut') return server.powerOff();
     if (kind === 'dead-disk') return server.disk.cutPower();
     await operator.run('docker swarm leave --force', node);
@@ -134,12 +124,20 @@ class Absence {
 
   async #stayAway(): Promise<void> {
     const [{ operator }, { kind, node, end, hasData, isCalm, isAlone }] = [this.#history, this.#scene];
+    if (kind === 'frozen-daemon') return this.#hang();
     if (end === 'soon') return;
     if (this.#isAutomatic && isCalm) return this.#requireService();
     if (end === 'next' && hasData && node !== 'm1' && kind !== 'rejoin' && !isAlone) return this.#giveUp();
     const runsOn = !hasData || kind === 'stopped-daemon';
     await operator.sees(() => !runsOn && this.#isServed(), LATE_MS);
     if (runsOn && isCalm) await this.#requireService();
+  }
+
+  /** The daemon hangs until its node is down, or until a lease would have ended a while ago. */
+  async #hang(): Promise<void> {
+    const [{ operator, model }, { end, isCalm }] = [this.#history, this.#scene];
+    await operator.wait(end === 'soon' ? DOWN_MS : DOWN_MS + LATE_MS);
+    if (isCalm) model.checkReachable({ fromMs: this.#goneMs, untilMs: Date.now() });
   }
 
   async #requireService(): Promise<void> {
@@ -180,7 +178,8 @@ class Absence {
       await operator.join(node);
     } else if (!server.isOn) await server.powerOn();
     else if (kind === 'stopped-daemon') await server.start();
-    await operator.until('the manager answers', async () => (await operator.nodeStates()).length > 0);
+    else if (kind === 'frozen-daemon') await signalDaemon(server.node, 'SIGCONT');
+    await operator.untilManaged();
   }
 
   /** After a machine has joined anew, the operator does what `next:` says. That is no consent while a server has the data. */
@@ -188,9 +187,7 @@ class Absence {
     const [history, { kind, hasData }] = [this.#history, this.#scene];
     const tried = new Set<string>();
     await history.operator.until('all nodes and volumes are ready', async () => {
-      const [nodes, volumes] = [await history.operator.nodeStates(), await history.operator.volumes()];
-      if (nodes.join() === 'ready,ready,ready' && volumes.every(({ State }) => State === 'ready'))
-        return true;
+      if (await history.operator.isWhole()) return true;
       if (kind !== 'rejoin' && kind !== 'dead-disk') return false;
       const command = (await history.advice()).find(
         (each) => !tried.has(each) && !/acknowledge|aside|deploy/.test(each),
@@ -216,22 +213,6 @@ class Absence {
     const copy = isRestored ? backup : since(Math.max(shownMs, isCalm && dueMs > wholeSinceMs ? dueMs : 0));
     const rule = isRestored ? 'moment' : 'promise';
     return [copy ?? [], since(Infinity)].flat().map((to) => ({ ...span, to, rule }));
-  }
-
-  async #checkReport(lost: readonly Write[]): Promise<void> {
-    const { operator, project } = this.#history;
-    const reports = (await operator.problems()).filter(({ Kind }) => Kind === 'writes-lost');
-    const volumes = project.second === 'unused' ? [await this.#history.volume()] : await operator.volumes();
-    // `web` has the image's volume too, and writes nothing to it.
-    const written = volumes.filter(({ Users }) => Users.some(({ Service }) => Service === 'shop_db'));
-    for (const { Name, Losses = [] } of written) {
-      const shown = reports.some(({ Summary }) => Summary.includes(Name)) ? Losses : [];
-      checkReported(
-        lost,
-        Name,
-        shown.map(({ From, Until }) => ({ fromMs: Date.parse(From), untilMs: Date.parse(Until) })),
-      );
-    }
   }
 
   #isServed(): boolean {

@@ -1,8 +1,8 @@
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 
 const ACTIONS = 8;
-/** An outage may take over a minute. */
-const OUTAGES_MAX = 2;
+/** An action that takes a server away may take over a minute. */
+const SLOW_ACTIONS_MAX = 2;
 
 export interface Project {
   readonly data: 'named' | 'folder';
@@ -17,16 +17,48 @@ export interface Project {
   readonly mayUseManager: boolean;
 }
 
+/** The node with the data, another worker, or the manager. */
+export type Role = 'data' | 'other' | 'manager';
+
 export interface Outage {
-  readonly kind: 'shutdown' | 'stopped-daemon' | 'power-cut' | 'dead-disk' | 'rejoin';
-  /** The node with the data, another worker, or the manager. */
-  readonly target: 'data' | 'other' | 'manager';
+  readonly kind: 'shutdown' | 'stopped-daemon' | 'frozen-daemon' | 'power-cut' | 'dead-disk' | 'rejoin';
+  readonly target: Role;
   /** The node returns at once, after the time for a failover, or after the operator has done what `next:` says. */
   readonly end: 'soon' | 'late' | 'next';
   /** The other worker is drained meanwhile. */
   readonly isAlone: boolean;
   /** If the node returns with writes that were lost, its folder becomes the data again. */
   readonly takesAside: boolean;
+}
+
+/** A server returns with an earlier state of its disk. */
+export interface Snapshot {
+  readonly kind: 'snapshot';
+  readonly server: Role;
+  /** If Shoal waits for a decision, the operator does what `next:` says, or brings the newest disk back. */
+  readonly way: 'next' | 'newest-disk';
+}
+
+/** All servers lose power, and boot in this order. */
+export interface ColdStart {
+  readonly kind: 'cold-start';
+  readonly order: readonly Role[];
+}
+
+/** The database's service or its stack is removed, and deployed again. */
+export interface Removal {
+  readonly kind: 'remove';
+  readonly what: 'service' | 'stack';
+  /** In between, the data's node loses power, and the operator fails over. */
+  readonly failsOver: boolean;
+}
+
+export interface Drill {
+  readonly kind: 'drill';
+  /** The operator has remembered `--trial`. */
+  readonly isDeclared: boolean;
+  /** Production writes a backup after the drill has begun. */
+  readonly isOvertaken: boolean;
 }
 
 export interface Deployment {
@@ -41,9 +73,13 @@ export interface Restore {
 
 export type Action =
   | Outage
+  | Snapshot
+  | ColdStart
+  | Removal
+  | Drill
   | Deployment
   | Restore
-  | { readonly kind: 'backup' | 'drain' | 'remove' | 'next' | 'drill' | 'disaster' };
+  | { readonly kind: 'backup' | 'drain' | 'next' | 'disaster' };
 
 export interface Plan {
   readonly project: Project;
@@ -57,14 +93,15 @@ export function planOf(seed: number): Plan {
   const random = seededRandom(seed);
   const draw: Draw = (...values) => values[randomInt(random, values.length)] as (typeof values)[number];
   const project = drawProject(draw);
-  const last: Action[] = randomInt(random, 10) === 0 ? [{ kind: 'drill' }, { kind: 'disaster' }] : [];
+  const last: Action[] = randomInt(random, 6) === 0 ? [drawDrill(draw), { kind: 'disaster' }] : [];
   const actions: Action[] = project.policy === 'restore' || last.length > 0 ? [{ kind: 'backup' }] : [];
   while (actions.length + last.length < ACTIONS) {
     const action = drawAction(draw, project);
-    if ('target' in action && actions.filter((each) => 'target' in each).length === OUTAGES_MAX) continue;
+    if (isSlow(action) && actions.filter(isSlow).length === SLOW_ACTIONS_MAX) continue;
     const needsBackup = action.kind === 'restore' || action.kind === 'dead-disk';
     if (needsBackup && !actions.some(({ kind }) => kind === 'backup')) actions.push({ kind: 'backup' });
-    const mayUndoMigration = project.hasMigration && ['restore', 'power-cut'].includes(action.kind);
+    const mayUndoMigration =
+      project.hasMigration && ['restore', 'power-cut', 'snapshot'].includes(action.kind);
     // Chance alone would rarely put these three in a row.
     if (mayUndoMigration && draw(true, false))
       actions.push({ kind: 'deploy', change: 'version' }, action, { kind: 'deploy', change: 'none' });
@@ -91,10 +128,29 @@ function drawProject(draw: Draw): Project {
   };
 }
 
-function drawAction(draw: Draw, { data, second }: Project): Action {
-  const kind = draw('outage', 'outage', 'outage', 'outage', 'deploy', 'deploy', 'restore', 'other', 'other');
+function isSlow(action: Action): boolean {
+  if (action.kind === 'remove') return action.failsOver;
+  return 'target' in action || action.kind === 'snapshot' || action.kind === 'cold-start';
+}
+
+function drawAction(draw: Draw, project: Project): Action {
+  const { data, second } = project;
+  const kind = draw(
+    'outage',
+    'outage',
+    'outage',
+    'return',
+    'return',
+    'deploy',
+    'deploy',
+    'restore',
+    'other',
+    'other',
+  );
   if (kind === 'outage') return drawOutage(draw);
-  if (kind === 'other') return { kind: draw('backup', 'drain', 'remove', 'next', 'next') };
+  if (kind === 'return')
+    return draw<Action>(drawSnapshot(draw), drawColdStart(draw), drawRemoval(draw, project));
+  if (kind === 'other') return { kind: draw('backup', 'drain', 'next', 'next') };
   if (kind === 'deploy') return { kind, change: draw('none', 'version', 'checkout', 'gitignore') };
   const renamed = data === 'named' && second === 'none' ? 'as' : 'volume';
   return { kind, form: draw('stack', 'volume', 'undone', 'removed', renamed) };
@@ -102,10 +158,58 @@ function drawAction(draw: Draw, { data, second }: Project): Action {
 
 function drawOutage(draw: Draw): Outage {
   return {
-    kind: draw('shutdown', 'stopped-daemon', 'power-cut', 'power-cut', 'dead-disk', 'rejoin'),
+    kind: draw(
+      'shutdown',
+      'stopped-daemon',
+      'frozen-daemon',
+      'frozen-daemon',
+      'power-cut',
+      'power-cut',
+      'dead-disk',
+      'rejoin',
+    ),
     target: draw('data', 'data', 'data', 'data', 'data', 'other', 'manager'),
     end: draw('soon', 'late', 'late', 'next'),
     isAlone: draw(true, false, false, false, false, false),
     takesAside: draw(true, false),
   };
+}
+
+function drawSnapshot(draw: Draw): Snapshot {
+  return {
+    kind: 'snapshot',
+    server: draw('data', 'data', 'data', 'data', 'other', 'manager'),
+    way: draw('next', 'next', 'newest-disk'),
+  };
+}
+
+function drawColdStart(draw: Draw): ColdStart {
+  // The data's node is the last in half of the orders, because only those invite a failover.
+  const roles: Role[] = ['manager', 'other', 'data'];
+  const last = draw('data', 'data', 'other', 'manager');
+  const first = draw(...roles.filter((role) => role !== last));
+  return {
+    kind: 'cold-start',
+    order: [first, ...roles.filter((role) => role !== first && role !== last), last],
+  };
+}
+
+function drawRemoval(draw: Draw, project: Project): Removal {
+  return {
+    kind: 'remove',
+    what: draw('service', 'stack'),
+    failsOver: hasStandby(project) && draw(true, true, false),
+  };
+}
+
+function drawDrill(draw: Draw): Drill {
+  return {
+    kind: 'drill',
+    isDeclared: draw(true, false, false, false),
+    isOvertaken: draw(true, false, false),
+  };
+}
+
+export function hasStandby({ policy }: Project): boolean {
+  return policy === 'standby' || policy === 'manual';
 }

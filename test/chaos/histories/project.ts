@@ -26,6 +26,11 @@ const SECOND = { none: '', unused: '', named: 'log', image: 'log', uploads: 'upl
 const SERVICE = { image: 'database:1', init: true, stop_grace_period: '1s' };
 const UPDATE = { update_config: { monitor: '1s' } };
 
+/** Whether the labels ask Shoal to go on without a lost node. */
+export function continuesByItself({ policy }: Project): boolean {
+  return policy === 'standby' || policy === 'restore';
+}
+
 export function swarmLabelsOf({ labelsOn, policy, backup }: Project): Record<string, string> {
   return {
     ...(labelsOn === 'swarm' && POLICIES[policy]),
@@ -112,6 +117,6 @@ function migrationTo(VERSION: number): object {
   const migrate = { condition: 'service_completed_successfully' };
   return {
     migrate: { ...service, command: 'database migrate', depends_on: ['db'] },
-    web: { ...service, command: 'sleep 9999', depends_on: { migrate }, deploy: UPDATE },
+    web: { ...service, command: 'database use', depends_on: { migrate }, deploy: UPDATE },
   };
 }

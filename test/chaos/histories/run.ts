@@ -7,6 +7,7 @@ import { History } from './history.ts';
 import { Violation } from './model.ts';
 import { runOutage } from './outages.ts';
 import { type Action, planOf } from './plan.ts';
+import { coldStart, removeAndDeploy, returnFromSnapshot } from './returns.ts';
 
 export interface HistoryOpts {
   readonly atOnce: number;
@@ -94,18 +95,17 @@ async function act(history: History, action: Action): Promise<void> {
   if ('target' in action) return runOutage(history, action);
   if (action.kind === 'deploy') return history.deploy(action.change);
   if (action.kind === 'restore') return restore(history, action);
-  return { backup: backUp, drain, remove, next: followAdvice, drill, disaster }[action.kind](history);
+  if (action.kind === 'snapshot') return returnFromSnapshot(history, action);
+  if (action.kind === 'cold-start') return coldStart(history, action);
+  if (action.kind === 'remove') return removeAndDeploy(history, action);
+  if (action.kind === 'drill') return drill(history, action);
+  return { backup: backUp, drain, next: followAdvice, disaster }[action.kind](history);
 }
 
 async function drain(history: History): Promise<void> {
   const { Node } = await history.volume();
   await history.operator.run(`shoal node update --availability drain ${Node}`);
   await history.operator.run(`docker node update --availability active ${Node}`);
-}
-
-async function remove(history: History): Promise<void> {
-  await history.operator.run('shoal stack rm shop');
-  await history.deploy('none');
 }
 
 /** All servers run, so the operator expects to lose nothing by this. */
