@@ -1,5 +1,4 @@
 import { readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import type { ConditionReporter } from '#proto/base/conditions.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -17,6 +16,7 @@ import { type InstanceModules, Obstacles, removeInstance, removeLeftovers } from
 import type { TableSupport } from './kernel/probe.ts';
 import { LinuxNodeNetwork } from './linux-node-network.ts';
 import { linuxNetMachine, type NetMachine } from './net-machine.ts';
+import { netnsDir, recordsDir } from './places.ts';
 import { bridgeDevice } from './plan/local.ts';
 import { type InstanceNames, instanceNames } from './plan/names.ts';
 import { remedyFor } from './plan/state/kernel-features.ts';
@@ -189,14 +189,6 @@ function bridgesOf(names: InstanceNames, networks: Iterable<LocalNetwork>): stri
   return [...networks]
     .filter(({ driver }) => driver === 'bridge')
     .map((network) => bridgeDevice(names, network));
-}
-
-function netnsDir(opts: Pick<NodeNetworkOpts, 'execRoot'>): string {
-  return join(opts.execRoot, 'netns');
-}
-
-function recordsDir(opts: Pick<NodeNetworkOpts, 'execRoot'>): string {
-  return join(opts.execRoot, 'net');
 }
 
 const DYNAMIC_PORTS: readonly [number, number] = [49_153, 65_535];

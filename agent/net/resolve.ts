@@ -20,15 +20,7 @@ export function resolverPortsOf({ table, insideGroup }: InstanceNames): number[]
   return [...(table === 'shoal' ? [DNS_PORT] : []), OWN_PORT + (insideGroup >> 8)];
 }
 
-/**
- * Opens the node's resolver at 127.0.0.11. Only the default instance uses port 53, and only if the port is free; other
- * resolvers use a port of their own.
- */
-export async function openNodeResolver(
-  names: InstanceNames,
-  modules: NodeResolverModules,
-): Promise<Resolver> {
-  const host = new HostUpstreams();
+function queryHandlerOf(host: HostUpstreams, modules: NodeResolverModules): QueryHandler {
   const containerAt = (source: string): QueryingContainer | undefined => {
     const directory = modules.directory();
     const sandbox = directory.asker(source);
@@ -49,11 +41,28 @@ export async function openNodeResolver(
       },
     };
   };
+  return new QueryHandler({ ...modules, containerAt, forwarder: new Forwarder({ port: DNS_PORT }, modules) });
+}
+
+/** Opens a second resolver at a free port of 127.0.0.11. */
+export function openSpareResolver(modules: NodeResolverModules): Promise<Resolver> {
+  const queries = queryHandlerOf(new HostUpstreams(), modules);
+  return Resolver.open({ address: RESOLVER_ADDRESS, ports: [0, 0] }, { ...modules, queries });
+}
+
+/**
+ * Opens the node's resolver at 127.0.0.11. Only the default instance uses port 53, and only if the port is free; other
+ * resolvers use a port of their own.
+ */
+export async function openNodeResolver(
+  names: InstanceNames,
+  modules: NodeResolverModules,
+): Promise<Resolver> {
+  const host = new HostUpstreams();
   // If the daemon runs in a Docker container, Docker's resolver is also at 127.0.0.11:53 and must stay reachable.
   const isTaken = host.get().nameservers.includes(RESOLVER_ADDRESS);
   const ports = resolverPortsOf(names).filter((port) => port !== DNS_PORT || !isTaken);
-  const forwarder = new Forwarder({ port: DNS_PORT }, modules);
-  const queries = new QueryHandler({ ...modules, containerAt, forwarder });
+  const queries = queryHandlerOf(host, modules);
   const resolver = await Resolver.open(
     { address: RESOLVER_ADDRESS, ports: [...ports, 0, 0] },
     { ...modules, queries },

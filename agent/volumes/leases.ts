@@ -7,55 +7,61 @@ import { LATE, unlessLate } from '#proto/base/wake.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { type HeldLease, type LeaseTerms, NO_TERMS, nextTerms } from './plan/lease-terms.ts';
+import { ASK_MS_MAX, type AskForLeases, LeaseGrants } from './lease-grants.ts';
+import type { KeeperOrders } from './lease-keeper.ts';
+import { type LeaseTerms, NO_TERMS, nextTerms } from './plan/lease-terms.ts';
 import type { StepRunner } from './step-runner.ts';
 
 export interface LeasesModules {
   /** `write` has stored the terms on disk when it returns. */
   readonly storage: { read(): LeaseTerms | undefined; write(terms: LeaseTerms): void };
-  /** Asks the node at `peerAddr`, or without one a manager. Returns the volumes whose leases it has renewed. */
-  readonly ask: (
-    peerAddr: string | undefined,
-    names: readonly string[],
-    signal: AbortSignal,
-  ) => Promise<readonly string[]>;
+  readonly ask: AskForLeases;
   /** Lets the packets of a task pass for `leftMs()`; without it, for ever. Does nothing unless the task has a process. */
   readonly fence: (taskId: TaskId, leftMs: (() => number) | undefined) => Promise<void>;
+  /** Resolves when the lease keeper follows these orders, or none runs. Calls do not overlap. */
+  readonly instructKeeper: (orders: KeeperOrders) => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 const RENEW_EVERY_MS = 5_000;
-const ASK_MS_MAX = 4_000;
 /** For clocks that run at different rates, and packets that are on their way. */
 const MARGIN_MS = 2_000;
-/** A node that is down has usually missed its renewals for this long. One whose disk has failed has renewed to the last. */
-const MARGIN_IF_UP_MS = 15_000;
+/** A node that is down has usually missed its renewals for this long. One that is up, or still asks, has renewed to the last. */
+const MARGIN_IF_ALIVE_MS = 15_000;
 
 /**
  * Keeps the old task of a volume from answering once a failover has started a new one.
  *
  * The tasks' packets pass only for LIMITS.volumeLeaseMs from before a request that was granted. A manager grants it after a read
  * barrier, and so does the node of the standby copy, so that a lost quorum stops no database. Both refuse from the start of a
- * failover on. The node of the copy learns of that last, stores its refusal, and then waits out the lease.
+ * failover on. The node of the copy learns of that last, stores its refusal, and then waits out the lease. While the daemon
+ * is away, the lease keeper (lease-keeper.ts) asks in its place.
  */
 export class Leases implements AsyncDisposable {
   readonly #modules: LeasesModules;
   readonly #renewals = new Coalescer(() => this.#renew());
   readonly #stopping = new AbortController();
-  /** Monotonic, by volume. Unknown after a restart of the daemon; the fences then keep their time. */
-  readonly #untilMs = new Map<string, number>();
+  readonly #instructions = new Coalescer(() => this.#instructKeeper());
+  /** Empty after a restart of the daemon; the fences then keep their time. */
+  readonly #grants: LeaseGrants;
+  /** Monotonic: the last request of each node whose standby copies this one has had. */
+  readonly #askedAtMs = new Map<NodeId, number>();
   readonly #applying = new Set<TaskId>();
   #terms: LeaseTerms;
   #peers: NodeAssignments['peers'] | undefined;
   #isStored = true;
   /** Why the last renewal has not reached all tasks. */
   #failure: string | undefined;
+  #keeperFailure: string | undefined;
+  #renewedAtMs: number | undefined;
   #cancelTimer: (() => void) | undefined;
 
   constructor(modules: LeasesModules) {
     this.#modules = modules;
     this.#terms = modules.storage.read() ?? NO_TERMS;
+    this.#grants = new LeaseGrants(modules);
+    void this.#instructions.run();
     void this.#renewals.run();
   }
 
@@ -63,6 +69,8 @@ export class Leases implements AsyncDisposable {
   assign(assigned: NodeAssignments): void {
     this.#peers = assigned.peers;
     const next = { ...this.#terms, ...nextTerms(this.#terms, assigned) };
+    // Also if the terms stay: a task may have got its process.
+    if (next.held.length + this.#terms.held.length > 0) void this.#instructions.run();
     if (sameValue(next, this.#terms)) return;
     this.#change({ ...next, version: assigned.version });
     void this.#renewals.run();
@@ -71,6 +79,12 @@ export class Leases implements AsyncDisposable {
   /** Returns the volumes whose leases this node renews for another. */
   grantedTo(peer: NodeId): string[] {
     return this.#terms.granted.filter(({ holder }) => holder === peer).map(({ name }) => name);
+  }
+
+  /** Answers the request of another node's daemon or lease keeper. */
+  renewFor(peer: NodeId): string[] {
+    this.#askedAtMs.set(peer, this.#modules.clock.monotonicMs());
+    return this.grantedTo(peer);
   }
 
   /** See LeaseTerms. */
@@ -85,9 +99,7 @@ export class Leases implements AsyncDisposable {
 
   /** Returns how long a task's packets may pass; undefined if it needs no lease. */
   leaseOf(taskId: TaskId): (() => number) | undefined {
-    const held = this.#terms.held.filter(({ taskIds }) => taskIds.includes(taskId));
-    const untilMs = Math.min(...held.map(({ name }) => this.#untilMs.get(name) ?? Number.NEGATIVE_INFINITY));
-    return held.length === 0 ? undefined : () => Math.max(0, untilMs - this.#modules.clock.monotonicMs());
+    return this.#grants.leaseOf(this.#terms.held, taskId);
   }
 
   /** Returns the step `pause` with a check: a standby copy permits a failover only once the tasks have their fences. */
@@ -97,9 +109,10 @@ export class Leases implements AsyncDisposable {
       if (!job.operation.standby?.isFenced) return result;
       await this.#renewals.run();
       this.#requireStored();
-      const hasLease =
-        (this.#untilMs.get(job.volume.id) ?? Number.NEGATIVE_INFINITY) > this.#modules.clock.monotonicMs();
-      const failure = hasLease ? this.#failure : 'no manager has granted it';
+      // With older orders, the keeper could ask the node of a former copy, which a failover to this one does not wait for.
+      const ofKeeper = await this.#instructions.run();
+      const failure =
+        this.#grants.leftMs(job.volume.id) > 0 ? (this.#failure ?? ofKeeper) : 'no manager has granted it';
       if (failure !== undefined)
         throw refused(`the tasks of volume ${job.volume.id} have no lease for a failover: ${failure}`);
       return result;
@@ -110,14 +123,19 @@ export class Leases implements AsyncDisposable {
   readonly waitOut: StepRunner = async ({ volume, operation, signal }) => {
     if (!operation.standby?.isFenced) return {};
     this.#requireStored();
-    const isUp = volume.data?.nodeId && this.#peers?.get(volume.data.nodeId)?.up;
-    await this.#modules.clock.sleep(LIMITS.volumeLeaseMs + MARGIN_MS + (isUp ? MARGIN_IF_UP_MS : 0), signal);
+    const [{ clock }, holder] = [this.#modules, volume.data?.nodeId];
+    const isUp = holder && this.#peers?.get(holder)?.up;
+    const startMs = clock.monotonicMs();
+    await clock.sleep(LIMITS.volumeLeaseMs + MARGIN_MS, signal);
+    if (isUp || (holder && (this.#askedAtMs.get(holder) ?? 0) > startMs))
+      await clock.sleep(MARGIN_IF_ALIVE_MS, signal);
     return {};
   };
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopping.abort(new Error('the agent is stopping'));
     await this.#renewals.idle();
+    await this.#instructions.idle();
     this.#cancelTimer?.();
   }
 
@@ -125,8 +143,7 @@ export class Leases implements AsyncDisposable {
   #change(terms: LeaseTerms): void {
     this.#terms = terms;
     this.#isStored = false;
-    for (const name of this.#untilMs.keys())
-      if (!terms.held.some((lease) => lease.name === name)) this.#untilMs.delete(name);
+    this.#grants.keepOnly(terms.held);
     try {
       this.#requireStored();
     } catch (err) {
@@ -140,42 +157,28 @@ export class Leases implements AsyncDisposable {
   }
 
   async #renew(): Promise<void> {
-    const { clock, log } = this.#modules;
+    const { ask, clock, log } = this.#modules;
     const { held, released } = this.#terms;
     this.#cancelTimer?.();
     if (this.#stopping.signal.aborted || held.length + released.length === 0) return;
     this.#cancelTimer = clock.timer(RENEW_EVERY_MS, () => void this.#renewals.run());
-    const byPeer = Map.groupBy(
-      held.filter(({ peerAddr }) => peerAddr),
-      ({ peerAddr }) => peerAddr,
-    );
-    await Promise.all(
-      [...byPeer, [undefined, held] as const].map(([addr, leases]) => this.#ask(addr, leases)),
-    );
+    if (await this.#grants.renew(held, ask, this.#stopping.signal)) this.#renewedAtMs = clock.monotonicMs();
+    void this.#instructions.run();
     const failure = await this.#applyFences();
     if (failure !== undefined && failure !== this.#failure)
       log.warn('cannot apply the lease of a task, retrying', { err: failure });
     this.#failure = failure;
   }
 
-  async #ask(peerAddr: string | undefined, leases: readonly HeldLease[]): Promise<void> {
-    const { ask, clock, log } = this.#modules;
-    if (leases.length === 0) return;
-    const [names, askedAtMs, late] = [
-      leases.map(({ name }) => name),
-      clock.monotonicMs(),
-      new AbortController(),
-    ];
-    const cancel = clock.timer(ASK_MS_MAX, () => late.abort(new Error('no response in time')));
-    try {
-      const granted = await ask(peerAddr, names, AbortSignal.any([late.signal, this.#stopping.signal]));
-      for (const name of names)
-        if (granted.includes(name)) this.#untilMs.set(name, askedAtMs + LIMITS.volumeLeaseMs);
-    } catch (err) {
-      log.debug('cannot renew the leases of volumes', { peerAddr, err });
-    } finally {
-      cancel();
-    }
+  /** Returns the failure. */
+  async #instructKeeper(): Promise<string | undefined> {
+    const { instructKeeper, log } = this.#modules;
+    const orders = { held: this.#terms.held, renewedAtMs: this.#renewedAtMs };
+    const failure = await instructKeeper(orders).then(() => undefined, messageOf);
+    if (failure !== undefined && failure !== this.#keeperFailure)
+      log.warn('cannot instruct the lease keeper, retrying', { err: failure });
+    this.#keeperFailure = failure;
+    return failure;
   }
 
   /** Returns the first failure. */

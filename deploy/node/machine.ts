@@ -25,6 +25,7 @@ import { checkLayout } from './data-root/layout.ts';
 import { missingFolders, missingImages } from './data-root/missing-folders.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { DamageNotes, DataRootWatch } from './data-root/watch.ts';
+import type { KeeperPlace } from './lease-keeper/config.ts';
 import { watchMemoryPressure } from './memory-pressure.ts';
 import { runtimeProgram } from './program-versions.ts';
 import { serviceSocketStore } from './service-manager.ts';
@@ -37,6 +38,7 @@ export interface Machine extends AsyncDisposable {
   readonly registries: Registries;
   readonly network: NodeNetwork;
   readonly ingress: IngressPlace;
+  readonly leaseKeeper: KeeperPlace;
   readonly conditions: Conditions;
   readonly reserve: Reserve;
   readonly dataRoot: Pick<DataRootWatch, 'checkDisk'>;
@@ -114,10 +116,10 @@ export async function openContainerCore(
   for (const note of missingFolders(opts.dataRoot, core)) damage.add(note);
   const dataRoot = stack.use(new DataRootWatch(opts.dataRoot, { clock, conditions, reserve, damage }));
   stack.use(watchMemoryPressure(core, conditions));
-  const running = stack.move();
+  const [running, ingress] = [stack.move(), ingressPlace(opts.execRoot, instance)];
   return {
-    ...{ engine, images, registries, network, conditions, reserve, dataRoot },
-    ingress: ingressPlace(opts.execRoot, instance),
+    ...{ engine, images, registries, network, ingress, conditions, reserve, dataRoot },
+    leaseKeeper: { instance, execRoot: opts.execRoot, dataRoot: opts.dataRoot },
     get info() {
       const warnings = hostWarnings(opts);
       return { ...opts, debug: opts.logLevel === 'debug', warnings, conditions: conditions.list() };

@@ -16,6 +16,7 @@ import { optsOfEveryRemap } from './config/userns-remap.ts';
 import { instanceOf } from './data-root/instance.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
+import { endLeaseKeeper } from './lease-keeper/process.ts';
 import { openLog } from './log.ts';
 import { openStoppedMachine } from './machine.ts';
 
@@ -50,6 +51,7 @@ export async function removeNetwork(opts: DaemonOpts): Promise<void> {
     );
   const modules = { clock: systemClock, log: openLog('warn') };
   await removeIngress(ingressPlace(opts.execRoot, instanceOf(opts.dataRoot)), modules);
+  await endLeaseKeeper({ ...opts, instance: instanceOf(opts.dataRoot) }, modules);
   await teardownNodeNetwork({ instance: instanceOf(opts.dataRoot), execRoot: opts.execRoot }, modules);
 }
 
@@ -73,6 +75,7 @@ async function removeContainers(opts: DaemonOpts): Promise<void> {
   {
     await using machine = await openStoppedMachine(opts, modules);
     await removeIngress(machine.ingress, modules);
+    await endLeaseKeeper(machine.leaseKeeper, modules);
     const { containers } = machine.engine;
     const ids = machine.engine.modules.containers.all().map(({ id }) => id);
     while (ids.length > 0) {

@@ -72,7 +72,8 @@ export function leaseService(modules: Pick<Modules, 'manager' | 'clock'>): Imple
     async renew({ names }, call) {
       const view = await freshView(requireManager(modules), modules.clock, call.signal);
       const nodeId = memberOf(view, call);
-      return { names: names.filter((name) => leaseHolderOf(view.volumes.get(name)) === nodeId) };
+      const granted = names.filter((name) => leaseHolderOf(view.volumes.get(name)) === nodeId);
+      return { names: granted, serving: [], addresses: [] };
     },
   };
 }

@@ -126,7 +126,11 @@ function addressIn(cidr: string): string | undefined {
   return isIpv4(address) ? address : undefined;
 }
 
-function remoteRoutes(context: PlanContext, router: RouterContext, endpoint: EndpointInfo): Item[] {
+export function remoteRoutes(
+  context: PlanContext,
+  router: RouterContext,
+  endpoint: Pick<EndpointInfo, 'nodeId' | 'networks'>,
+): Item[] {
   const index = context.peers[endpoint.nodeId];
   if (index === undefined) return [];
   return bothFamilies(router, addressesOn(router.id, endpoint.networks)).map((to) => {

@@ -44,6 +44,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { isBarring } from '#scheduler/conditions.ts';
 import { IN_SWARM } from '../data-root/missing-folders.ts';
+import { endLeaseKeeper } from '../lease-keeper/process.ts';
 import type { Machine } from '../machine.ts';
 import { haproxyPrograms } from '../program-versions.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
@@ -116,7 +117,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const managers = socketManagers({ ...modules, manager });
   const sockets = stack.use(new TaskSockets({ ...modules, managers, engine: modules.machine.engine }));
   await sockets.resume();
-  const leases = openLeases({ ...modules, manager }, stack);
+  const leases = openLeases({ ...modules, manager, managers: () => membership?.managers.all() ?? [] }, stack);
   const executor = executorOf(opts, modules, { sockets, leases });
   const isConnected = (): boolean => membership?.session.status().manager !== undefined;
   const peerAddrOf = (id: NodeId): string | undefined =>
@@ -350,7 +351,10 @@ export async function clearTasks(
   {
     machine,
     log,
-  }: { readonly machine: Pick<Machine, 'engine' | 'network' | 'images' | 'ingress'>; readonly log: Log },
+  }: {
+    readonly machine: Pick<Machine, 'engine' | 'network' | 'images' | 'ingress' | 'leaseKeeper'>;
+    readonly log: Log;
+  },
   signal: AbortSignal,
 ): Promise<void> {
   await removeIngress(machine.ingress, machine.engine.modules).catch((err: unknown) => {
@@ -362,6 +366,7 @@ export async function clearTasks(
     log.warn('cannot remove every container of the swarm, leaving it anyway', { err: error });
   });
   try {
+    await endLeaseKeeper(machine.leaseKeeper, machine.engine.modules);
     await leaveVolumes(new EngineDisk(machine.engine.modules), machine.engine.modules.clock);
   } catch (err) {
     log.warn('cannot release every volume of the swarm, leaving it anyway', { err });

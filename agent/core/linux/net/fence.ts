@@ -9,17 +9,29 @@ const TABLE = 'inet shoal_lease';
 const CLOSED_TABLE = 'inet shoal_closed';
 const HOOKS = { input: 'iif', output: 'oif' };
 
-/**
- * Lets the packets of a namespace pass for `leftMs()` from now, and afterwards only those on its loopback device.
- *
- * Two limits apply. The elements of the set expire whatever happens to the wall clock. The rule has the wall time, which also
- * holds if the daemon hangs between computing and applying it, or if the machine is suspended.
- */
+/** Lets the packets of a namespace pass for `leftMs()` from now, and afterwards only those on its loopback device. */
 export async function setFence(
   netns: string,
   leftMs: () => number,
   modules: { readonly clock: Pick<Clock, 'timer'> },
 ): Promise<void> {
+  await run(netns, fenceCommands(leftMs), modules);
+}
+
+/** Like `setFence`, but throws and changes nothing if the namespace has no fence. */
+export async function extendFence(
+  netns: string,
+  leftMs: () => number,
+  modules: { readonly clock: Pick<Clock, 'timer'> },
+): Promise<void> {
+  await transact(netns, fenceCommands(leftMs), modules);
+}
+
+/**
+ * Two limits apply. The elements of the set expire whatever happens to the wall clock. The rule has the wall time, which also
+ * holds if the daemon hangs between computing and applying it, or if the machine is suspended.
+ */
+function fenceCommands(leftMs: () => number): string[] {
   // In this order, so that a delay in between shortens the lease.
   const [nowMs, timeoutMs] = [kernelWallMs(), Math.floor(leftMs())];
   const chains = Object.entries(HOOKS).flatMap(([hook, device]) => [
@@ -30,11 +42,11 @@ export async function setFence(
   ]);
   const elements = ['ipv4', 'ipv6'].map((family) => `${family} timeout ${timeoutMs}ms`);
   const set = [`add set ${TABLE} lease { type nf_proto; flags timeout; }`, `flush set ${TABLE} lease`];
-  await run(
-    netns,
-    [...set, ...(timeoutMs > 0 ? [`add element ${TABLE} lease { ${elements.join(', ')} }`] : []), ...chains],
-    modules,
-  );
+  return [
+    ...set,
+    ...(timeoutMs > 0 ? [`add element ${TABLE} lease { ${elements.join(', ')} }`] : []),
+    ...chains,
+  ];
 }
 
 export function removeFence(netns: string, modules: { readonly clock: Pick<Clock, 'timer'> }): Promise<void> {
@@ -62,13 +74,21 @@ export function acceptConnections(
   return run(netns, [`delete table ${CLOSED_TABLE}`], modules, CLOSED_TABLE);
 }
 
-async function run(
+function run(
   netns: string,
   commands: readonly string[],
   modules: { readonly clock: Pick<Clock, 'timer'> },
   table = TABLE,
 ): Promise<void> {
-  const error = await runNftScript(netns, [`add table ${table}`, ...commands, ''].join('\n'), [], modules);
+  return transact(netns, [`add table ${table}`, ...commands], modules);
+}
+
+async function transact(
+  netns: string,
+  commands: readonly string[],
+  modules: { readonly clock: Pick<Clock, 'timer'> },
+): Promise<void> {
+  const error = await runNftScript(netns, [...commands, ''].join('\n'), [], modules);
   if (error !== undefined) throw new ShoalError('INTERNAL', `nft: ${error}`);
 }
 

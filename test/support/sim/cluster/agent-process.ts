@@ -10,7 +10,6 @@ import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import { Worker } from '#agent/worker/worker.ts';
 import { absenceAnnouncer } from '#deploy/node/swarm/volumes/departure.ts';
 import { Conditions } from '#proto/base/conditions.ts';
-import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { reportedVolume } from '#proto/convert/volume.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
@@ -21,15 +20,15 @@ import { descriptionOf } from '#test/support/store-changes.ts';
 import { reportLoads, type SimMemory } from '../memory/sim-memory.ts';
 import { type Owner, type SkewedClock, whileAlive } from '../time.ts';
 import { startWithVolumes } from '../volumes/containers.ts';
+import { askerOf, instructKeeper, type KeeperModules } from '../volumes/lease-keeper.ts';
 import { diskFor } from '../volumes/process-disk.ts';
 import { type RunnerModules, simulatedRunners } from '../volumes/runners.ts';
 import type { SimNode } from './node.ts';
 
-export interface AgentModules extends Pick<RunnerModules, 'ledger' | 'reach'> {
+export interface AgentModules extends Pick<RunnerModules, 'ledger'>, KeeperModules {
   readonly owner: Owner;
   readonly clock: SkewedClock;
   readonly random: Random;
-  readonly log: Log;
   readonly dialer: RpcDialer;
   readonly memory?: SimMemory | undefined;
 }
@@ -133,7 +132,7 @@ function startVolumes(
 
 /** As in deploy/node/swarm/volumes/leases.ts. */
 function startLeases(node: SimNode, modules: AgentModules, manager: ManagerCallsModules['manager']): Leases {
-  const { owner, reach } = modules;
+  const { owner } = modules;
   const callManager = managerCalls('VolumeLeases', { ...modules, manager });
   node.leases = new Leases({
     ...modules,
@@ -144,11 +143,8 @@ function startLeases(node: SimNode, modules: AgentModules, manager: ManagerCalls
         if (!owner.gone) node.kernel.leaseTerms = terms;
       },
     },
-    async ask(peerAddr, names, signal) {
-      if (peerAddr === undefined)
-        return (await callManager(signal, (client, opts) => client.renew({ names: [...names] }, opts))).names;
-      return reach(peerAddr)?.leases?.grantedTo(node.id) ?? [];
-    },
+    ask: askerOf(node, { ...modules, callManager }),
+    instructKeeper: async (orders) => void (owner.gone || instructKeeper(node, orders, modules)),
     fence: async (id, leftMs) => void (owner.gone || node.kernel.fence(id, leftMs)),
   });
   return node.leases;

@@ -17,7 +17,7 @@ import { TraceLog } from '../trace-log.ts';
 import { Ledger } from '../volumes/ledger.ts';
 import { leaderTime } from '../volumes/reported-losses.ts';
 import type { RunnerModules } from '../volumes/runners.ts';
-import { startAgent } from './agent-process.ts';
+import { type AgentModules, startAgent } from './agent-process.ts';
 import { type CallProcess, SimCalls } from './calls.ts';
 import { type ControlPlane, startControlPlane } from './control-plane.ts';
 import { differenceOf } from './convergence.ts';
@@ -191,6 +191,7 @@ export class SimCluster {
   async removeWorker(name: string): Promise<void> {
     const node = this.node(name);
     this.crash(name, true);
+    node.endKeeper();
     this.nodes.splice(this.nodes.indexOf(node), 1);
     const removed = this.command(`${name} is removed`, ({ control }) => control.nodes.remove(node.id, true));
     await removed.catch((error) => {
@@ -355,7 +356,21 @@ export class SimCluster {
     const { random, ledger } = this;
     const reach: RunnerModules['reach'] = (id) => this.#reach(node, id);
     const log = this.#log.child(node.name);
-    startAgent(node, { owner, clock, dialer, random, ledger, reach, log, memory: this.#memory });
+    const startProcess: AgentModules['startProcess'] = (own) => ({
+      clock: new SkewedClock(1, this.group.time, own),
+      dialer: this.calls.dialer(this.#processOf(node, own)),
+    });
+    startAgent(node, {
+      owner,
+      clock,
+      dialer,
+      random,
+      ledger,
+      reach,
+      log,
+      startProcess,
+      memory: this.#memory,
+    });
   }
 
   #reach(from: SimNode, id: string | undefined): SimNode | undefined {
@@ -373,6 +388,7 @@ export class SimCluster {
   #daemonEnded(node: SimNode, owner: Owner, power: boolean): void {
     node.daemon = undefined;
     if (power) node.losePower();
+    node.keeper?.leases.daemonEnded();
     this.calls.ended(this.#processOf(node, owner), power);
   }
 }

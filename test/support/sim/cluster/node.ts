@@ -1,5 +1,6 @@
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
+import type { LeaseKeeper } from '#agent/volumes/lease-keeper.ts';
 import type { Leases } from '#agent/volumes/leases.ts';
 import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { TaskRecord } from '#agent/worker/worker.ts';
@@ -38,6 +39,8 @@ export class SimNode {
   boots = 0;
   /** The leases of its last daemon, which other nodes ask. */
   leases: Leases | undefined;
+  /** Its lease keeper, which outlives the daemon. */
+  keeper: { readonly owner: Owner; readonly leases: LeaseKeeper } | undefined;
   /** The running daemon. */
   daemon: Owner | undefined;
   /** The volumes of its last daemon, which the targets of moves ask. */
@@ -79,7 +82,13 @@ export class SimNode {
     if (this.hasDeadDisk) throw new Error('input/output error');
   }
 
+  endKeeper(): void {
+    if (this.keeper !== undefined) this.keeper.owner.gone = true;
+    this.keeper = undefined;
+  }
+
   losePower(): void {
+    this.endKeeper();
     this.isOff = true;
     this.boots += 1;
     this.executor.endAll({ code: KILLED });

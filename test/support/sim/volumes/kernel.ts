@@ -30,6 +30,11 @@ export class SimKernel {
     this.#fences.set(id, this.#time.nowMs + (leftMs?.() ?? Number.POSITIVE_INFINITY));
   }
 
+  extendFence(id: string, leftMs: () => number): void {
+    if (!Number.isFinite(this.#fences.get(id))) throw new Error(`task ${id} has no fence`);
+    this.fence(id, leftMs);
+  }
+
   isSilent(id: string): boolean {
     return this.#time.nowMs >= (this.#fences.get(id) ?? Number.POSITIVE_INFINITY);
   }

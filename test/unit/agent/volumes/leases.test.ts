@@ -25,6 +25,7 @@ class LeaseLab {
   granting = ['manager', 'peer'];
   delayMs = 0;
   isDiskFull = false;
+  keeperFailure = '';
   /** When the task's packets stop. */
   untilMs: number | undefined;
   #stored: LeaseTerms | undefined;
@@ -59,6 +60,9 @@ class LeaseLab {
         const answer = this.granting.includes(addr ?? 'manager') ? names : [];
         if (this.delayMs > 0) await this.clock.sleep(this.delayMs);
         return answer;
+      },
+      instructKeeper: async () => {
+        if (this.keeperFailure) throw new Error(this.keeperFailure);
       },
       fence: async (id, leftMs) => {
         if (id === 'hanging') await new Promise(() => undefined);
@@ -108,6 +112,18 @@ test('lease: the fence goes with the label, and stays when another node has the 
   t.true(lab.isSilent);
 });
 
+test('lease: a copy permits a failover only if the keeper has the current orders', async (t) => {
+  const lab = new LeaseLab();
+  await lab.assign(HELD);
+  const job = { volume: HELD, operation: operationOf('standby', 'pause', { standby: COPY }) } as StepJob;
+  const pause = lab.leases.confirming(async () => ({}));
+  await t.notThrowsAsync(pause(job));
+  lab.keeperFailure = 'the keeper does not respond';
+  await t.throwsAsync(pause(job), { message: /no lease for a failover: the keeper does not respond/ });
+  await lab.clock.advance(3 * LIMITS.volumeLeaseMs);
+  t.false(lab.isSilent);
+});
+
 test("lease: the copy's node refuses it during a failover, which fails unless that is on disk", async (t) => {
   const [lab, standby] = [new LeaseLab(), { ...COPY, nodeId: SELF.nodeId }];
   const volume = volumeOf(dataOf(1, { nodeId: OTHER }), { standby });
@@ -128,4 +144,21 @@ test("lease: the copy's node refuses it during a failover, which fails unless th
   t.true((await waitedMs) > LIMITS.volumeLeaseMs);
   await lab.restart();
   t.deepEqual(lab.leases.grantedTo(OTHER), []);
+});
+
+test("lease: the copy's node waits longer for a node that is down but still asks", async (t) => {
+  const standby = { ...COPY, nodeId: SELF.nodeId };
+  const operation = operationOf('failover', 'outlast-lease', { standby });
+  const volume = volumeOf(dataOf(1, { nodeId: OTHER }), { standby, operation });
+  const waitedMs = async (asks: boolean): Promise<number> => {
+    const lab = new LeaseLab();
+    await lab.assign(volume);
+    const job = { volume, operation, signal: new AbortController().signal } as StepJob;
+    const endMs = lab.leases.waitOut(job).then(() => lab.clock.monotonicMs());
+    await lab.clock.advance(1_000);
+    if (asks) t.deepEqual(lab.leases.renewFor(OTHER), []);
+    await lab.clock.advance(2 * LIMITS.volumeLeaseMs);
+    return endMs;
+  };
+  t.is((await waitedMs(true)) - (await waitedMs(false)), 15_000);
 });

@@ -11,6 +11,7 @@ test('leaving: a container that can’t be removed or disconnected does not keep
   const machine = {
     images: { kept: { releaseAll: async () => kept.clear() } },
     ingress: { folder: '/nonexistent', group: '' },
+    leaseKeeper: { instance: '', execRoot: '/nonexistent', dataRoot: '/nonexistent' },
     engine: {
       modules: {
         state: { tasks, facts: new Map() },
