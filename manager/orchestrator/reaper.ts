@@ -73,11 +73,18 @@ function history(state: ServiceState, nowMs: number): Change[] {
 function isStillNeeded(state: ServiceState, slot: Slot, task: Task, nowMs: number): boolean {
   if (activeOf(slot).length === 0 && newestOf(slot) === task) return true;
   if (isStillJoined(state.view, state.service, task) || hasFilesToPass(state, slot, task)) return true;
+  if (reservesAddresses(slot, task)) return true;
   if (runsOf(slot).at(-1) === task && awaitedRunOf(state) !== undefined) return true;
   const status = state.service.update;
   if (status?.state !== 'updating' && status?.state !== 'rollback_started') return false;
   const policy = updatePolicy(state, status, nowMs);
   return slot.tasks.find((other) => isFailure(state, policy, other, nowMs)) === task;
+}
+
+/** The last task that had addresses reserves them until a successor has its own (allocator/reservations.ts). */
+function reservesAddresses(slot: Slot, task: Task): boolean {
+  if (!activeOf(slot).some(({ status }) => status.state === TaskState.New)) return false;
+  return slot.tasks.findLast(({ networks }) => networks.length > 0) === task;
 }
 
 function hasFilesToPass({ view, service }: ServiceState, slot: Slot, task: Task): boolean {

@@ -2,7 +2,7 @@ import test from 'ava';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { NetworkSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { networkRow } from '../leader/rows.ts';
+import { clusterRow, networkRow } from '../leader/rows.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
 const ATTACHED = { container: { image: 'web:1' }, networks: [{ target: 'net-back', aliases: ['w'] }] };
@@ -113,26 +113,30 @@ test('addresses: the network is full, an update completes all the same', (t) => 
 
 /** Returns a full network on which `web` has one task, and further replicas of `other` wait. */
 function crowded(): { sim: SimulatedCluster; web: ServiceId; other: ServiceId } {
-  const { sim, web } = cluster(1, subnet('10.7.0.0/29'));
-  const task = { ...ATTACHED, container: { image: 'other:1' } };
-  const other = sim.service('other', { task, mode: { kind: 'replicated', replicas: 5 } });
+  const { sim, web: other } = cluster(2, subnet('10.7.0.0/29'));
+  const web = sim.service('www', { task: ATTACHED, mode: { kind: 'replicated', replicas: 1 } });
+  sim.settle();
+  sim.scale(other, 5);
   sim.settle();
   return { sim, web, other };
 }
 
-test('addresses: the network is full, a replica keeps its address through updates and crashes', (t) => {
-  const { sim, web, other } = crowded();
-  const before = addresses(sim, web);
-  for (let round = 2; round < 6; round++) {
-    sim.image(web, `web:${round}`);
+for (const taskHistoryPerSlot of [5, 0])
+  test(`addresses: on a full network with history ${taskHistoryPerSlot}, a replica keeps its address`, (t) => {
+    const { sim, web, other } = crowded();
+    const row = clusterRow();
+    sim.commit([{ kind: 'putCluster', cluster: { ...row, spec: { ...row.spec, taskHistoryPerSlot } } }]);
+    const before = addresses(sim, web);
+    sim.image(web, 'web:2');
     sim.advance(60_000);
     t.deepEqual(addresses(sim, web), before);
+    // This change puts the waiting replicas first in the next pass.
+    sim.scale(other, 6);
     for (const task of sim.running(web)) sim.report(task, { state: TaskState.Failed });
     sim.advance(60_000);
     t.deepEqual(addresses(sim, web), before);
-  }
-  t.is(sim.running(other).length, 2);
-});
+    t.is(sim.running(other).length, 2);
+  });
 
 test('addresses: a stopped service keeps its addresses, and a removed replica frees its own', (t) => {
   const { sim, web, other } = crowded();
