@@ -22,6 +22,7 @@ import { type InstanceNames, instanceNames } from './plan/names.ts';
 import { remedyFor } from './plan/state/kernel-features.ts';
 import { PortProxy } from './proxy/port-proxy.ts';
 import { NetworkRecords } from './records.ts';
+import { RefusalRecorder } from './refusals/recorder.ts';
 import { openNodeResolver } from './resolve.ts';
 import { ParentDevices } from './vlan.ts';
 import { DesiredNetworkState } from './wanted.ts';
@@ -79,6 +80,10 @@ export async function openNodeNetwork(
   const records = new NetworkRecords(recordsDir(opts));
   await takeOver(opts.instance, records, { ...modules, machine });
   const wanted = new DesiredNetworkState(records);
+  const refusals = new RefusalRecorder(
+    { names, netnsDir: netnsDir(opts) },
+    { ...modules, commands: machine.commands, records },
+  );
   const network = new LinuxNodeNetwork(
     {
       names,
@@ -92,6 +97,7 @@ export async function openNodeNetwork(
       ...modules,
       machine,
       wanted,
+      refusals,
       wireguard: new WireguardTunnel(wireguardOf(opts), modules),
       proxy: proxyOf(opts, modules),
       obstacles: new Obstacles(names, { ...modules, machine }),
@@ -99,7 +105,9 @@ export async function openNodeNetwork(
     },
   );
   const directory = (): LinuxNodeNetwork['directory'] => network.directory;
-  network.setResolver(await openNodeResolver(names, { ...modules, directory }));
+  network.setResolver(
+    await openNodeResolver(names, { ...modules, directory, resolvedNames: refusals.names }),
+  );
   const programs = linuxFirewallPrograms(modules);
   const devices = (): string[] => devicesToTrust(names, bridgesOf(names, wanted.locals.values()));
   network.setFirewallWatch(

@@ -6,6 +6,7 @@ import { HostUpstreams } from './dns/upstreams.ts';
 import type { Directory } from './plan/directory.ts';
 import type { InstanceNames } from './plan/names.ts';
 import { RESOLVER_ADDRESS } from './plan/sandbox.ts';
+import type { ResolvedNames } from './refusals/resolved-names.ts';
 
 const DNS_PORT = 53;
 /** First port for a resolver that cannot use port 53. The packet filter redirects containers to it. */
@@ -13,6 +14,7 @@ const OWN_PORT = 10_053;
 
 export interface NodeResolverModules extends ForwarderModules, Pick<ResolverModules, 'log' | 'socketStore'> {
   readonly directory: () => Directory;
+  readonly resolvedNames?: Pick<ResolvedNames, 'add'>;
 }
 
 /** Returns the ports that the resolver of an instance prefers, in this order. */
@@ -38,6 +40,10 @@ function queryHandlerOf(host: HostUpstreams, modules: NodeResolverModules): Quer
       },
       get setsNdots() {
         return sandbox.setsNdots ?? setsNdots(host.get().options);
+      },
+      onAnswer: (response) => {
+        if (sandbox.reach?.rules?.allowTo !== undefined)
+          modules.resolvedNames?.add(sandbox.containerId, response);
       },
     };
   };
