@@ -107,11 +107,14 @@ function whyNoRules({ networks }: StoreView, spec: Known): string | undefined {
 /** Suggests only services of the same stack, because the caller may not know of others. */
 function missingText(spec: ServiceSpec, name: string, services: readonly Known[]): string {
   const stack = stackOf(spec.labels);
+  const lettersOf = (text: string): string => [...text].sort().join('');
+  // Swapped letters are one slip.
+  const slipsTo = (other: string): number => (lettersOf(other) === lettersOf(name) ? 1 : editDistance(other, name));
   const near = services
     .filter(({ labels }) => stack !== undefined && stackOf(labels) === stack)
     .map((each) => shortName(stack ?? '', each.name))
-    .filter((each) => editDistance(each, name) <= SLIPS_MAX)
-    .sort((a, b) => editDistance(a, name) - editDistance(b, name));
+    .filter((each) => slipsTo(each) <= SLIPS_MAX)
+    .sort((a, b) => slipsTo(a) - slipsTo(b));
   const remedy =
     near.length > 0 ? `did you mean ${near[0]}?` : 'correct the name, or create that service first';
   return `its network rules name the service ${name}, which does not exist: ${remedy}`;

@@ -30,6 +30,7 @@ import { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import type { CreateRequest, EndpointConfig } from './container-types.ts';
 import { userNamespaceOf, withJoinedIds } from './namespaces.ts';
+import { refuseRuleLabels } from './reach.ts';
 import {
   type ContainerRun,
   type ContainerSpec,
@@ -127,6 +128,7 @@ export class Creator {
     checkConfig(requestedConfig, requestedHostConfig, machine);
     checkSupported(request);
     checkConflicts(request);
+    refuseRuleLabels(requestedConfig.Labels ?? {});
     if (userNamespaceOf(request, this.#modules)) checkUserNamespace(requestedHostConfig);
     const image = await this.#image(request);
     const merged = mergedConfig(requestedConfig, image.config);

@@ -1,3 +1,5 @@
+import { formatAddress } from '#proto/base/ip.ts';
+import { MESH_BUCKETS } from '#proto/types/mesh.ts';
 import type { PlanContext } from '../context.ts';
 import { refusalChains } from '../reach/refusals.ts';
 import type { Family } from '../table.ts';
@@ -57,6 +59,7 @@ export function nodeRulesBase(context: PlanContext, family: Family): string {
   if (!context.hasRules) return '';
   const [type, inside] = [TYPES[family], `iifgroup ${context.names.insideGroup}`];
   return `${commonPart(family)}
+  map rules_blocks { type ${type} : verdict; }
   map rules_links { type ifname : verdict; }
   map rules_ports { type inet_proto . inet_service : verdict; }
   map rules_ports_ip { type ${type} . inet_proto . inet_service : verdict; }
@@ -77,6 +80,7 @@ export function nodeRulesBase(context: PlanContext, family: Family): string {
     ${inside} iifname vmap @rules_links
     ${inside} ${family} saddr vmap @rules_to
     ${family} daddr vmap @rules_from
+    ${family === 'ip' ? fromOtherNodes(context) : ''}
     goto rules_published
   }
   chain rules_published {
@@ -85,6 +89,13 @@ export function nodeRulesBase(context: PlanContext, family: Family): string {
     fib daddr type local meta l4proto . th dport vmap @rules_ports
     ${IF_JUDGED}
   }`;
+}
+
+/** Returns the rule for the clients of published ports that another node has passed on with their own address. */
+function fromOtherNodes({ names, mesh }: PlanContext): string {
+  if (mesh === undefined) return '';
+  const mask = formatAddress(2 ** 32 - MESH_BUCKETS);
+  return `iifname "${names.meshDevice}" ip saddr != ${mesh.pool} ip daddr & ${mask} vmap @rules_blocks`;
 }
 
 const IS_REDIRECTED =

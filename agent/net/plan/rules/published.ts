@@ -13,7 +13,8 @@ import type { Chain, Family, SetElement } from '../table.ts';
 import { familyOf, Members, RuleWriter } from './chains.ts';
 import { bridgeAddressesOf, familiesOf } from './local.ts';
 
-/* `allow-from` at published ports and host ports. The node at which a client arrives judges it, because only that one has its address. */
+/* `allow-from` at published ports and host ports. The node at which a client arrives judges it, because only that one
+ * always has its address. */
 
 interface Sources {
   readonly services: NetworkState['services'] | undefined;
@@ -50,7 +51,28 @@ export function publishedRulesFragment(context: PlanContext, sources: Sources): 
     });
     return [{ set, key, family, value: `goto ${name}` }];
   });
-  return new Map([[NODE_NAMESPACE, fragmentPart({ chains: [...chains.values()], elements })]]);
+  const again = sources.sandboxes.flatMap((sandbox) => secondJudgementOf(context, sandbox) ?? []);
+  const part = {
+    chains: [...chains.values(), ...again.map(({ chain }) => chain)],
+    elements: [...elements, ...again.map(({ element }) => element)],
+  };
+  return new Map([[NODE_NAMESPACE, fragmentPart(part)]]);
+}
+
+/**
+ * The task's node judges the IPv4 clients of other nodes again, because those may be out of date. It cannot refuse: its reset would
+ * not return through the node that has translated the address.
+ */
+function secondJudgementOf({ mesh }: PlanContext, sandbox: SandboxRecord) {
+  const { rules } = sandbox.reach ?? {};
+  const [entries, key] = [entriesOf(rules, 'from'), gatewayAddressOf(mesh, sandbox)];
+  if (entries === undefined || key === undefined || rules?.onlyRecords) return undefined;
+  const writer = new RuleWriter('ip', 'from');
+  const name = `mesh_${sandbox.containerId.slice(0, 12)}`;
+  return {
+    chain: { name, to: undefined, rules: [...writer.subnets(entries), 'drop'] },
+    element: { set: 'rules_blocks', key, value: `jump ${name}` },
+  };
 }
 
 /** The node's own containers count as its address, which they have at the ports of all other nodes. */

@@ -130,7 +130,10 @@ test.serial('allow-from: only the named service connects, by any address of the 
 });
 
 test.serial("rules: the server's node refuses a client whose own node is out of date", async (t) => {
-  await setRules('db', { allowFrom: 'web' }, [2]);
+  await setRules('db', { allowFrom: `web, ${OFFICE.ip}` }, [2]);
+  const from = (opts: object) => ask(ext, lanAddress(1), PORTS.published, opts);
+  t.is(await from({ localAddress: OFFICE.ip }), 'db');
+  t.is(await from({ localAddress: STRANGER.ip, timeoutMs: 200 }), 'silence');
   t.deepEqual([await ask(tasks.web.web, VIPS.db), await ask(tasks.other.web, VIPS.db)], ['db', REFUSED]);
 });
 
