@@ -77,6 +77,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
   readonly #slots: SlotHistory;
   #resolver: Resolver | undefined;
   #firewalls: FirewallWatch | undefined;
+  readonly #recovery = Promise.withResolvers<void>();
   #lastPort = 0;
   readonly wireguard: WireguardTunnel | undefined;
 
@@ -127,8 +128,14 @@ export class LinuxNodeNetwork implements NodeNetwork {
   async recover(sandboxes: readonly Sandbox[]): Promise<void> {
     const { machine } = this.#modules;
     this.#wanted.keepOnly(sandboxes, (sandbox) => machine.isNamespace(sandbox.netnsPath));
-    await this.#reconciler.adopt();
+    await this.#reconciler.adopt().finally(this.#recovery.resolve);
     await this.#firewalls?.start();
+  }
+
+  /** The resolver answers before recover(), and the kernel must not be changed before it is read. */
+  async applyResolvedHosts(): Promise<void> {
+    if (this.#reconciler.plan === undefined) await this.#recovery.promise;
+    await this.#reconciler.applyUntilDone(({ causes }) => causes.includes('rules'));
   }
 
   async applyCluster(state: NetworkState | undefined): Promise<void> {
@@ -200,12 +207,16 @@ export class LinuxNodeNetwork implements NodeNetwork {
 
   /** Throws UNAVAILABLE if the kernel cannot keep the container apart on its bridge. */
   async #requireBridgeTable(record: SandboxRecord): Promise<void> {
-    if (!record.attachments.some((on) => isApart(record, this.#wanted.locals.get(on.networkId)))) return;
+    const locals = record.attachments.flatMap((on) => this.#wanted.locals.get(on.networkId) ?? []);
+    if (!locals.some((local) => record.reach?.rules || isApart(record, local))) return;
     const missing = (await this.#modules.machine.tableSupport()).missing.filter(
       ({ name }) => name === 'bridge',
     );
     if (missing.length > 0)
-      throw new ShoalError('UNAVAILABLE', `cannot keep projects apart on a bridge: ${missingText(missing)}`);
+      throw new ShoalError(
+        'UNAVAILABLE',
+        `cannot keep ${record.reach?.rules ? 'services' : 'projects'} apart on a bridge: ${missingText(missing)}`,
+      );
   }
 
   async setReach(containerId: string, reach: Reach): Promise<void> {

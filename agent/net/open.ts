@@ -1,4 +1,5 @@
 import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import type { ConditionReporter } from '#proto/base/conditions.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -12,6 +13,7 @@ import { FirewallWatch } from './firewall-watch.ts';
 import { devicesToTrust } from './firewalld.ts';
 import { hasOtherInstances } from './firewalls.ts';
 import { forgetFormerEncryption, refuseFormerEncryption } from './former-encryption.ts';
+import { HostGrants } from './host-grants.ts';
 import { type InstanceModules, Obstacles, removeInstance, removeLeftovers } from './kernel/instances.ts';
 import type { TableSupport } from './kernel/probe.ts';
 import { LinuxNodeNetwork } from './linux-node-network.ts';
@@ -104,9 +106,14 @@ export async function openNodeNetwork(
       ...(opts.teardown ? { atEnd: () => teardownNodeNetwork(opts, modules) } : {}),
     },
   );
+  const hostGrants = new HostGrants(
+    { directory: join(recordsDir(opts), 'hosts') },
+    { ...modules, sandboxes: wanted.sandboxes, apply: () => network.applyResolvedHosts() },
+  );
+  wanted.resolvedHosts = () => hostGrants.current();
   const directory = (): LinuxNodeNetwork['directory'] => network.directory;
   network.setResolver(
-    await openNodeResolver(names, { ...modules, directory, resolvedNames: refusals.names }),
+    await openNodeResolver(names, { ...modules, directory, resolvedNames: refusals.names, hostGrants }),
   );
   const programs = linuxFirewallPrograms(modules);
   const devices = (): string[] => devicesToTrust(names, bridgesOf(names, wanted.locals.values()));
@@ -116,7 +123,7 @@ export async function openNodeNetwork(
       programs,
       devices,
       ingressPorts: () => wanted.openIngressPorts,
-      repair: () => network.repair(),
+      repair: () => hostGrants.expire().then(() => network.repair()),
     }),
   );
   return network;

@@ -3,6 +3,7 @@ import { Forwarder, type ForwarderModules } from './dns/forward.ts';
 import { QueryHandler, type QueryingContainer } from './dns/queries.ts';
 import { Resolver, type ResolverModules } from './dns/resolver.ts';
 import { HostUpstreams } from './dns/upstreams.ts';
+import type { HostGrants } from './host-grants.ts';
 import type { Directory } from './plan/directory.ts';
 import type { InstanceNames } from './plan/names.ts';
 import { RESOLVER_ADDRESS } from './plan/sandbox.ts';
@@ -15,6 +16,7 @@ const OWN_PORT = 10_053;
 export interface NodeResolverModules extends ForwarderModules, Pick<ResolverModules, 'log' | 'socketStore'> {
   readonly directory: () => Directory;
   readonly resolvedNames?: Pick<ResolvedNames, 'add'>;
+  readonly hostGrants?: Pick<HostGrants, 'admit'>;
 }
 
 /** Returns the ports that the resolver of an instance prefers, in this order. */
@@ -41,9 +43,10 @@ function queryHandlerOf(host: HostUpstreams, modules: NodeResolverModules): Quer
       get setsNdots() {
         return sandbox.setsNdots ?? setsNdots(host.get().options);
       },
-      onAnswer: (response) => {
+      onAnswer: async (response) => {
         if (sandbox.reach?.rules?.allowTo !== undefined)
           modules.resolvedNames?.add(sandbox.containerId, response);
+        await modules.hostGrants?.admit(sandbox, response);
       },
     };
   };

@@ -6,6 +6,7 @@ import { isDeviceName } from '../core/networks/node-network.ts';
 import type { NodeFacts } from './plan/context.ts';
 import type { PlanInput } from './plan/plan.ts';
 import { ingressPortsOf } from './plan/published/ingress.ts';
+import type { ResolvedHosts } from './plan/rules/local.ts';
 import { type SandboxRecord, sandboxRecordOf } from './plan/sandbox-record.ts';
 import type { NetworkRecords } from './records.ts';
 
@@ -15,6 +16,8 @@ export class DesiredNetworkState {
   readonly #locals: Map<string, LocalNetwork>;
   readonly sandboxes = new Map<string, SandboxRecord>();
   cluster: NetworkState | undefined;
+  /** Returns the addresses that containers may reach by host names. */
+  resolvedHosts: (() => ResolvedHosts) | undefined;
   /** Source address of VXLAN packets when the cluster state was last saved. */
   #dataPathAddr: string | undefined;
   #saved: NetworkState | undefined;
@@ -52,6 +55,7 @@ export class DesiredNetworkState {
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
       sandboxes: new Map(this.sandboxes),
       locals: new Map(this.#locals),
+      ...(this.resolvedHosts && { resolved: this.resolvedHosts() }),
     };
   }
 

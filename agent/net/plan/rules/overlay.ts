@@ -15,7 +15,7 @@ import { familyOf, type Member, Members, RuleWriter } from './chains.ts';
 /*
  * The rules in the router of an overlay network. The client's node judges the rules of both ends: it knows its own containers from
  * their first packet, and every server to which it has a route. The server's node judges again, because the client's may be out of
- * date. It drops the packets of a client that it does not know yet, so that the client repeats them instead of failing.
+ * date. It accepts a client that it does not know yet: that one has just started, so its node has the newer rules.
  */
 
 interface End extends Member {
@@ -69,7 +69,7 @@ function rulesOf(
   const entries = entriesOf(rules, direction);
   if (entries === undefined || (!isLocal && direction === 'to' && rules?.onlyRecords)) return undefined;
   const writer = new RuleWriter(family, direction);
-  const ofOtherNodes = rules?.onlyRecords ? 'return' : `${writer.peer} != @rules_peers drop`;
+  const ofOtherNodes = rules?.onlyRecords ? 'return' : `${writer.peer} != @rules_peers return`;
   return [
     ...writer.members(service, entries, isLocal ? peers.all : peers.local),
     ...(isLocal && direction === 'from' ? [`${FROM_OTHER_NODE} ${ofOtherNodes}`] : []),

@@ -13,6 +13,8 @@ import {
   Topology,
   tellAll,
 } from '#test/support/net/topology.ts';
+import { releaseTest } from '#test/support/suite.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 
 /* The rules of services in the kernels of two nodes. Addresses of the LAN stand in for the outside and its nameserver. */
 
@@ -215,4 +217,43 @@ test.serial('rules: on a bridge they hold for both families, and leave other con
     t.is(await ask(other.web, web.addresses[at] as string), 'web');
   }
   t.deepEqual([await ask(db.web, OFFICE.ip), await ask(db.web, OFFICE.ip6)], [REFUSED, REFUSED]);
+});
+
+test.serial(
+  'host names: a response opens its addresses to the task that asked, also after a restart',
+  async (t) => {
+    const { web } = tasks.web;
+    await setRules('web', { allowTo: '*.pay.test:80' });
+    t.is(await ask(web, OFFICE.ip), REFUSED);
+    await web.call('askDns', 'evil.test', 'A', 'udp');
+    await web.call('askDns', 'API.pay.test', 'A', 'tcp');
+    t.deepEqual([await ask(web, OFFICE.ip), await ask(web, OFFICE.ip, 81)], ['ext', REFUSED]);
+    t.is(await ask(web, STRANGER.ip), REFUSED);
+
+    await topology.node(1).restart('kill', ofNode1);
+    t.deepEqual([await ask(web, OFFICE.ip), await ask(web, STRANGER.ip)], ['ext', REFUSED]);
+    await setRules('web', { allowTo: 'none' });
+    t.is(await ask(web, OFFICE.ip), REFUSED);
+    await setRules('web', { allowTo: 'api.pay.test' });
+    t.is(await ask(web, OFFICE.ip), 'ext', 'a new rule holds for an earlier response');
+  },
+);
+
+test.serial(
+  "host names: on the default bridge, the node's resolver answers for the outside nameserver",
+  async (t) => {
+    const { web } = await onBridge('shop', { allowTo: 'api.pay.test' });
+    t.is(await ask(web, OFFICE.ip6), REFUSED);
+    t.deepEqual(await web.call('resolveAt', OFFICE.ip, 'api.pay.test', 'AAAA'), [OFFICE.ip6]);
+    t.deepEqual([await ask(web, OFFICE.ip6), await ask(web, OFFICE.ip)], ['ext', REFUSED]);
+  },
+);
+
+releaseTest('host names: an address is refused after its TTL, and an open connection stays', async (t) => {
+  const { web } = await onBridge('brief', { allowTo: 'brief.pay.test' });
+  await web.call('askDns', 'brief.pay.test', 'A', 'udp');
+  t.is(await ask(web, STRANGER.ip), 'ext');
+  const open = await web.call('askAgain', STRANGER.ip, 80);
+  await waitFor('the address is refused', async () => (await ask(web, STRANGER.ip)) === REFUSED);
+  t.is(await web.call('askAgain', STRANGER.ip, 80), open);
 });
