@@ -6,6 +6,7 @@ import type { RolloutCause } from '#proto/types/verdict.ts';
 import { endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { ReconcileContext } from '../controller.ts';
 import { type Wait, waitOfFirstTasks } from '../dependencies/waiting.ts';
+import { holdOf, outlookOfHold, waitForHeldTasks } from '../due-jobs/holds.ts';
 import { type ServiceState, updateConfigOf } from '../service-state.ts';
 import { activeOf, endedByItself, hasSucceeded, newestOf, type Slot } from '../slots.ts';
 import { isOfUpdate } from '../update-progress.ts';
@@ -119,8 +120,13 @@ export function awaiting(state: ServiceState, wait: Wait, sinceMs: number): Part
 
 /** Returns the rules for the tasks that start with a volume after its move or restore, whichever spec they have. */
 export function volumeStartPolicy(state: ServiceState, volume: string, sinceMs: number): RolloutPolicy {
+  const hold = holdOf(state.view, state.service);
+  // The plan of a restore has said that the service starts only with the next deployment.
+  const isUndecided = hold !== undefined && outlookOfHold(hold) === 'undecided';
+  const wait = hold && !isUndecided && waitOfFirstTasks(state.view, state.service, { nowMs: sinceMs });
   const slots = state.slots.filter(
     (slot) =>
+      !isUndecided &&
       isMeantToRun(state, slot) &&
       state.volumesOf(slot.key, newestOf(slot).specVersion).some(({ id }) => id === volume),
   );
@@ -139,9 +145,10 @@ export function volumeStartPolicy(state: ServiceState, volume: string, sinceMs: 
     slots,
     notBeforeMs: unplaced.length > 0 ? Number.POSITIVE_INFINITY : 0,
     obstacles: unplaced.map((task) => ({
-      atMs: sinceMs + VOLUME_UNPLACED_MS_MAX,
+      atMs: (waitForHeldTasks(state.view, task, sinceMs)?.untilMs ?? sinceMs) + VOLUME_UNPLACED_MS_MAX,
       cause: () => (endedByItself(task) ? causeOfFailure : causeOfDelay)(state, task),
     })),
+    ...(wait && awaiting(state, wait, sinceMs)),
   };
 }
 

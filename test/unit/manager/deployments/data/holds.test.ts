@@ -1,11 +1,16 @@
 import test from 'ava';
 import { suspendingChanges } from '#manager/control/suspensions.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
+import { judgeRollout } from '#manager/orchestrator/rollout/judge.ts';
+import { volumeStartPolicy } from '#manager/orchestrator/rollout/policies.ts';
+import { ServiceState } from '#manager/orchestrator/service-state.ts';
 import { isLost } from '#manager/orchestrator/slots.ts';
 import { put } from '#manager/orchestrator/volumes/operations/operation.ts';
+import type { Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import type { Verdict } from '#proto/types/verdict.ts';
 import type { VolumeData } from '#proto/types/volumes/volume.ts';
 import { composed, database, job, StackWithData } from './stack-with-data.ts';
 
@@ -39,6 +44,14 @@ function imagesOf(sim: StackWithData): string {
     .map((task) => sim.imageOf(task))
     .sort()
     .join(' ');
+}
+
+/** What a client learns that has waited for a minute for a service to start with the restored volume. */
+function verdictAfterMinute(sim: StackWithData, name: string): Verdict | undefined {
+  const sinceMs = sim.nowMs;
+  sim.advance(60_000);
+  const state = new ServiceState(sim.view, sim.view.services.get(sim.idOf(name)) as Service);
+  return judgeRollout(state, volumeStartPolicy(state, 'data', sinceMs), sim).verdict;
 }
 
 function dueProblemOf(sim: StackWithData): Problem | undefined {
@@ -112,6 +125,7 @@ test('holds: the older data is not served until the waiting services have stoppe
     step === 'stop' && spec.container.image === 'web:2' ? 'hangs' : outcome(task, spec, step);
   sim.restore(backup);
   t.is(imagesOf(sim), 'cache:1 web:2');
+  t.is(verdictAfterMinute(sim, 'db'), undefined);
   sim.advance(120_000);
   t.regex(imagesOf(sim), /db:1/, 'a task that never stops holds the database up for a limited time');
 });
@@ -144,6 +158,7 @@ test('holds: a service that shares its volume with the job waits, also through a
   sim.deploy(version(2));
   sim.restore(backup);
   t.is(imagesOf(sim), 'db:1');
+  t.like(verdictAfterMinute(sim, 'web'), { result: 'succeeded', slots: 0 });
   t.is(sim.deploy(version(2)), 'succeeded', sim.progress().summary);
   t.is(imagesOf(sim), 'db:1 web:1');
 });
