@@ -172,10 +172,7 @@ export function linuxNetMachine(modules: {
     openSockets: (protocol) => openSockets('self', protocol),
     addresses: ownAddresses,
     addresses6: ownAddresses6,
-    allAddresses: () =>
-      new Set(
-        Object.values(networkInterfaces()).flatMap((infos = []) => infos.map(({ address }) => address)),
-      ),
+    allAddresses,
     [Symbol.asyncDispose]: async () => {
       tables[Symbol.dispose]();
       sets[Symbol.dispose]();
@@ -200,6 +197,11 @@ export function isUsedByProgram(
 
 function hasLoopback6(): boolean {
   return networkInterfaces()['lo']?.some(({ address }) => address === '::1') ?? false;
+}
+
+function allAddresses(): Set<string> {
+  const infos = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  return new Set(infos.map(({ address }) => address));
 }
 
 function ownAddresses(): Map<string, string[]> {
