@@ -1,9 +1,21 @@
 import { type Command, Option } from 'commander';
-import { callApi } from '#proto/api/client.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { askLine, confirm, mayAsk, yesOption } from '../confirm.ts';
+import { callApi, type Transport } from '#proto/api/client.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { isLost } from '#proto/text/volumes.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
+import {
+  type AcceptOpts,
+  acceptOption,
+  askAboutDangers,
+  askLine,
+  confirm,
+  mayAsk,
+  yesOption,
+} from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
+import { errorText } from '../error-text.ts';
+import { readVolumes } from '../progress/volume-status.ts';
 
 /* Whether restored managers are a trial, and what follows a restore or recovery. */
 
@@ -56,6 +68,7 @@ export function addRestoredCommands(swarm: Command): void {
     .command('end-trial')
     .description('Promote a restored trial to production')
     .addOption(yesOption())
+    .addOption(acceptOption())
     .action(endTrial);
 }
 
@@ -77,9 +90,42 @@ async function resume({ yes }: Opts, command: Command): Promise<void> {
   console.log('Resumed. Expiries count from now.');
 }
 
-async function endTrial({ yes }: Opts, command: Command): Promise<void> {
+/** Throws FAILED_PRECONDITION if production may have backed a volume up since the trial restored it, unless that is accepted. */
+export async function refuseOldData(client: Transport, opts: AcceptOpts): Promise<void> {
+  const open: string[] = [];
+  for (const volume of await readVolumes(client)) {
+    const { Name: name, Outcomes } = volume;
+    const acceptance = acceptanceOf('old-data', name);
+    const restore = Outcomes.find(({ Kind }) => Kind === 'restore');
+    if (restore === undefined || isLost(volume) || opts.accept?.includes(acceptance)) continue;
+    const doubt = await callApi(client, 'GET /shoal/volumes/{name}/backups', { name }).then(
+      (backups) => {
+        const newer = backups.findLast(
+          ({ At, Origin }) =>
+            Origin !== 'other cluster' &&
+            (restore.Error !== undefined || Date.parse(At) > Date.parse(restore.StartedAt)),
+        );
+        return (
+          newer &&
+          `its data may be older than backup ${newer.ID} of ${newer.At}. "shoal volume restore ${name}" takes that one`
+        );
+      },
+      (error: unknown) => `it may have a newer backup: ${errorText(error)}`,
+    );
+    if (doubt === undefined) continue;
+    console.error(`DANGER (${acceptance}): volume ${name}: ${doubt}`);
+    open.push(acceptance);
+  }
+  if (!(await askAboutDangers(client, open, opts)))
+    throw refused(
+      `The cluster is still a trial. If you mean it, repeat the command with --accept ${open.join()}`,
+    );
+}
+
+async function endTrial({ yes, accept }: AcceptOpts, command: Command): Promise<void> {
   const client = clientFor(command);
   const { Trial } = await callApi(client, 'GET /shoal/raft');
+  if (Trial) await refuseOldData(client, { yes, accept });
   if (
     Trial &&
     !(await confirm(
