@@ -4,7 +4,7 @@ import { decodeBody, givenTextField, objectField } from '#proto/api/specs/fields
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
-import type { RestoreTest, TestResult } from '#proto/types/volumes/restore-test.ts';
+import { type RestoreTest, type TestResult, verdictOfTest } from '#proto/types/volumes/restore-test.ts';
 import { timestamp } from '../api/convert/time.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { RestoreTests } from './control.ts';
@@ -41,7 +41,7 @@ function testView(row: RestoreTest | undefined): RestoreTestView {
   return {
     ...(run && { Running: { ID: run.id, Stage: run.stage, TemporaryStack: run.copy } }),
     ...(last && { Last: resultView(last) }),
-    ...(lastSuccess && { LastSuccess: resultView(lastSuccess) }),
+    ...(lastSuccess && verdictOfTest(lastSuccess) === 'passed' && { LastSuccess: resultView(lastSuccess) }),
     ...(Number.isFinite(nextAtMs) && { NextAt: timestamp(nextAtMs) }),
   };
 }
@@ -49,11 +49,11 @@ function testView(row: RestoreTest | undefined): RestoreTestView {
 function resultView(result: TestResult): RestoreTestResult {
   return {
     ID: result.id,
+    Result: verdictOfTest(result),
     EndedAt: timestamp(result.endedAtMs),
     Duration: result.tookMs * NS_PER_MS,
     ...(result.momentAtMs !== undefined && { Moment: timestamp(result.momentAtMs) }),
     Volumes: result.volumes,
-    HasCheck: result.hasCheck,
     Warnings: result.warnings,
     ...(result.error !== undefined && { Error: result.error }),
     LogLines: result.logLines,

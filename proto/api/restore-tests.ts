@@ -1,4 +1,4 @@
-import type { TestStage } from '../types/volumes/restore-test.ts';
+import type { TestStage, TestVerdict } from '../types/volumes/restore-test.ts';
 import { operation } from './operation.ts';
 
 export interface RestoreTestRequest {
@@ -14,16 +14,17 @@ export interface RestoreTestRequest {
 
 export interface RestoreTestResult {
   readonly ID: string;
+  /** `unchecked`: the services have started, but the test had no check. */
+  readonly Result: TestVerdict;
   readonly EndedAt: string;
   /** In nanoseconds, from reading the repository to the end of the check. */
   readonly Duration: number;
   /** The time of the backups; absent if the test has failed before their download. */
   readonly Moment?: string;
   readonly Volumes: readonly string[];
-  readonly HasCheck: boolean;
   /** What the test has left out. */
   readonly Warnings: readonly string[];
-  /** Absent after a success. */
+  /** Absent unless the test has failed. */
   readonly Error?: string;
   /** The last output of the task that has failed; empty for callers who may not read logs. */
   readonly LogLines: readonly string[];
@@ -32,6 +33,7 @@ export interface RestoreTestResult {
 export interface RestoreTestView {
   readonly Running?: { readonly ID: string; readonly Stage: TestStage; readonly TemporaryStack: string };
   readonly Last?: RestoreTestResult;
+  /** The last test that has passed. */
   readonly LastSuccess?: RestoreTestResult;
   readonly NextAt?: string;
 }

@@ -11,7 +11,11 @@ export const TEST_ACTIVITIES: Readonly<Record<TestStage, string>> = {
   removing: 'removing the temporary stack',
 };
 
-/** Returns a text such as `took 2m05s, with a check`. */
-export function effortText({ Duration, HasCheck }: RestoreTestResult): string {
-  return `took ${elapsed(Duration / NS_PER_MS)}, ${HasCheck ? 'with' : 'without'} a check`;
+export const UNCHECKED = 'started, not checked';
+export const UNCHECKED_REMEDY =
+  'an empty database starts, too. Add a command that finds your data, with --check or the label shoal.restore-test.check';
+
+/** Returns a text such as `took 2m05s`. */
+export function effortText({ Duration }: RestoreTestResult): string {
+  return `took ${elapsed(Duration / NS_PER_MS)}`;
 }

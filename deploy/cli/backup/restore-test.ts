@@ -4,7 +4,7 @@ import { Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { RestoreTestResult, RestoreTestView } from '#proto/api/restore-tests.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
-import { effortText, TEST_ACTIVITIES } from '#proto/text/restore-tests.ts';
+import { effortText, TEST_ACTIVITIES, UNCHECKED, UNCHECKED_REMEDY } from '#proto/text/restore-tests.ts';
 import { clientFor } from '../context.ts';
 import { printable } from '../printable.ts';
 import { NO_DEADLINE, waitUntil } from '../progress/wait.ts';
@@ -27,7 +27,7 @@ export function addTestCommand(backup: Command): void {
     .description('Restore the newest backups of a stack into an isolated copy, check that, and remove it')
     .option(
       '--check <command>',
-      'a shell command that must succeed; default: the labels shoal.restore-test.check',
+      'a shell command that finds your data; a test passes only with one. Default: the labels shoal.restore-test.check',
     )
     .option('--service <name>', 'the check gets the image, environment and secrets of this service')
     .option(
@@ -77,6 +77,10 @@ function report(name: string, result: RestoreTestResult): void {
   if (result.Error !== undefined)
     throw refused(`the restore test of stack ${name} has failed: ${failureText(result)}`);
   const moment = Moment.replace(/\.\d+/, '');
+  if (result.Result !== 'passed')
+    throw refused(
+      `the copy of stack ${name} from ${moment} (${Volumes.join(', ')}) was ${UNCHECKED}: ${UNCHECKED_REMEDY}`,
+    );
   console.log(
     `Stack ${name} can be restored to ${moment} (${Volumes.join(', ')}). The test ${effortText(result)}.`,
   );
@@ -93,6 +97,8 @@ export function testLines(stack: string, view: RestoreTestView, nowMs: number): 
     LastSuccess
       ? `a restore last worked ${ageOf(LastSuccess.EndedAt, nowMs)} ago, and ${effortText(LastSuccess)}.`
       : `no restore test has succeeded yet. Run "shoal backup test ${stack}".`,
+    Last?.Result === 'unchecked' &&
+      `the copy of the last test was ${UNCHECKED}, ${ageOf(Last.EndedAt, nowMs)} ago: ${UNCHECKED_REMEDY}.`,
     Last?.Error && `the last test failed ${ageOf(Last.EndedAt, nowMs)} ago: ${failureText(Last)}`,
     Running && `a test is ${TEST_ACTIVITIES[Running.Stage]}.`,
     NextAt && `the next test is due at ${NextAt.replace(/\.\d+/, '')}.`,

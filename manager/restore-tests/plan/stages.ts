@@ -1,7 +1,12 @@
 import { formatDurationOrDays, MINUTE_MS } from '#proto/base/duration.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { TEST_ACTIVITIES } from '#proto/text/restore-tests.ts';
-import type { RestoreTest, TestResult, TestRun } from '#proto/types/volumes/restore-test.ts';
+import {
+  type RestoreTest,
+  type TestResult,
+  type TestRun,
+  verdictOfTest,
+} from '#proto/types/volumes/restore-test.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { type JudgingTime, judgeRollout } from '../../orchestrator/rollout/judge.ts';
 import { startPolicy } from '../../orchestrator/rollout/policies.ts';
@@ -50,7 +55,7 @@ export function advance(view: StoreView, row: RestoreTest, facts: Facts): Change
   if (outcome === undefined) return [];
   if ('run' in outcome) return [...outcome.changes, putTest({ ...row, run: outcome.run })];
   const last = resultOf(run, outcome, nowMs);
-  const results = last.error === undefined ? { last, lastSuccess: last } : { last };
+  const results = verdictOfTest(last) === 'passed' ? { last, lastSuccess: last } : { last };
   return [putTest({ ...row, ...results, run: { ...run, stage: 'removing', sinceMs: nowMs } })];
 }
 

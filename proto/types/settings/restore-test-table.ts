@@ -12,7 +12,7 @@ export const RESTORE_TEST_SETTINGS = {
   testCheck: {
     label: 'shoal.restore-test.check',
     type: plainText('a shell command'),
-    help: "A restore test runs this command with the service's image, environment and secrets, and fails if it does.",
+    help: "A restore test runs this command with the service's image, environment and secrets, and passes only if it succeeds.",
   },
   testTimeoutMs: {
     label: 'shoal.restore-test.timeout',

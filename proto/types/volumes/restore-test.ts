@@ -15,6 +15,7 @@ export interface RestoreTest extends Stored {
   readonly run?: TestRun;
   /** A cancelled test has no result. */
   readonly last?: TestResult;
+  /** Release 0.6.0 also stored tests without a check here. */
   readonly lastSuccess?: TestResult;
 }
 
@@ -61,8 +62,16 @@ export interface TestResult extends Pick<TestRun, 'id' | 'momentAtMs' | 'volumes
   /** Without the wait for other tests and the removal. */
   readonly tookMs: number;
   readonly hasCheck: boolean;
-  /** Absent after a success. */
+  /** Absent unless the test has failed. */
   readonly error?: string;
   /** The last output of the task that has failed. */
   readonly logLines: readonly string[];
+}
+
+export type TestVerdict = 'passed' | 'unchecked' | 'failed';
+
+/** Even an empty database starts and is healthy, so only a check lets a test pass. */
+export function verdictOfTest({ error, hasCheck }: TestResult): TestVerdict {
+  if (error !== undefined) return 'failed';
+  return hasCheck ? 'passed' : 'unchecked';
 }

@@ -147,7 +147,7 @@ class Shop extends Stack {
 
 async function goodBackup(t: ExecutionContext, shop: Shop): Promise<void> {
   await shop.backUp();
-  await shop.expect(t, 0, /Stack shop can be restored to .* with a check/);
+  await shop.expect(t, 0, /Stack shop can be restored to .* The test took/);
   t.regex(await shop.cluster.shoal('m1', ['backup', 'ls']), /a restore last worked .* ago, and took \d/);
 }
 

@@ -1,6 +1,6 @@
 import { h } from 'preact';
 import type { RestoreTestView } from '#proto/api/restore-tests.ts';
-import { effortText, TEST_ACTIVITIES } from '#proto/text/restore-tests.ts';
+import { effortText, TEST_ACTIVITIES, UNCHECKED, UNCHECKED_REMEDY } from '#proto/text/restore-tests.ts';
 import { useApi } from '../../client/use-api.ts';
 import { Card, Facts } from '../../parts/card.ts';
 import { type Content, html } from '../../parts/html.ts';
@@ -31,6 +31,10 @@ function factsOf(
     'Restore last worked': LastSuccess?.Volumes.includes(volume)
       ? withDetail(h(Time, { at: LastSuccess.EndedAt }), effortText(LastSuccess))
       : html`not proven: run <code>shoal backup test ${stack}</code>`,
+    'Last test':
+      Last?.Result === 'unchecked'
+        ? withDetail(html`${UNCHECKED} (${h(Time, { at: Last.EndedAt })})`, UNCHECKED_REMEDY)
+        : undefined,
     'Last test failed': Last?.Error && withDetail(h(Time, { at: Last.EndedAt }), Last.Error),
     'In progress': Running && TEST_ACTIVITIES[Running.Stage],
     'Next test': NextAt ? h(Time, { at: NextAt }) : muted('not scheduled'),

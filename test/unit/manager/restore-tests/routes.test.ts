@@ -71,8 +71,25 @@ test('backup ls: shows the last success beside a later failure, and the next tes
   };
   await lab.write(putTest({ id: 'shop', last, lastSuccess, schedule: { rules: ['@daily'], sinceMs: 0 } }));
   t.deepEqual(testLines('shop', (await lab.get(PATH)).body as RestoreTestView, 5 * HOUR_MS), [
-    'Stack shop: a restore last worked 5 hours ago, and took 2m05s, with a check.',
+    'Stack shop: a restore last worked 5 hours ago, and took 2m05s.',
     'Stack shop: the last test failed 3 hours ago: the check has failed\n  no rows',
     'Stack shop: the next test is due at 1970-01-02T00:00:00Z.',
   ]);
+});
+
+test('backup ls: a test without a check is no success, also if release 0.6.0 has stored it as one', async (t) => {
+  await using lab = await labWithShop();
+  const last = {
+    id: 'one',
+    endedAtMs: 0,
+    tookMs: 1,
+    hasCheck: false,
+    volumes: [],
+    warnings: [],
+    logLines: [],
+  };
+  await lab.write(putTest({ id: 'shop', last, lastSuccess: last }));
+  const view = (await lab.get(PATH)).body as RestoreTestView;
+  t.like(view, { Last: { Result: 'unchecked' }, LastSuccess: undefined });
+  t.regex(testLines('shop', view, HOUR_MS).join(), /no restore test has succeeded.*started, not checked/);
 });

@@ -7,7 +7,7 @@ import type { TestedCluster } from './tested-cluster.ts';
 import { GB, saved, shop } from './tested-cluster.ts';
 
 function errorOf(cluster: TestedCluster): string {
-  cluster.begin();
+  cluster.begin({ Check: 'true', Service: 'db' });
   return cluster.until()?.error ?? '';
 }
 
@@ -33,6 +33,14 @@ test('restore test: a failed check is the only problem, until a test succeeds', 
   t.deepEqual([...seen], ['stack shop: its restore test has failed']);
   t.deepEqual([cluster.row?.lastSuccess, cluster.leftovers], [undefined, []]);
   t.deepEqual([errorOf(cluster), cluster.problems], ['', []]);
+});
+
+test('restore test: without a check it does not pass, and is a problem', (t) => {
+  const cluster = shop();
+  cluster.begin();
+  t.like(cluster.until(), { error: undefined, hasCheck: false });
+  t.is(cluster.row?.lastSuccess, undefined);
+  t.deepEqual(cluster.problems, ['stack shop: its restored copy was started, not checked']);
 });
 
 test('restore test: fails if the service crashes with the restored data', (t) => {
@@ -137,7 +145,10 @@ test('restore test: a second stack waits for the end of the first', (t) => {
   cluster.advance(1);
   cluster.begin();
   cluster.until('planning');
-  t.like(cluster.view.restoreTests.get('blog'), { run: undefined, lastSuccess: { volumes: ['blog_data'] } });
+  t.like(cluster.view.restoreTests.get('blog'), {
+    run: undefined,
+    last: { error: undefined, volumes: ['blog_data'] },
+  });
 });
 
 test('schedule: missed times cause one test with the labelled check, and the row goes with the stack', (t) => {
