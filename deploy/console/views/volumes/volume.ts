@@ -5,6 +5,7 @@ import { stackOf } from '#proto/types/stacks.ts';
 import { useProjectOf } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hrefOf } from '../../model/address.ts';
+import { backupFaultsOf } from '../../model/lists/backups.ts';
 import type { RestoreValues } from '../../model/lists/volumes.ts';
 import {
   type MoveValues,
@@ -35,7 +36,7 @@ import {
 } from './actions.ts';
 import { lossNotices } from './losses.ts';
 import { RestoreTests } from './restore-tests.ts';
-import { standbyCopy } from './volumes.ts';
+import { faultBadges, lastBackup, standbyCopy } from './volumes.ts';
 
 const COPY_KINDS = { local: 'the node’s own directory', stray: 'stray: no task gets it', aside: 'set aside' };
 
@@ -66,7 +67,7 @@ export function Volume({ name }: ViewProps): Content {
     {
       title: name,
       crumbs: [{ label: 'Volumes', href: hrefOf(['volumes']) }],
-      badge: data && h(Badge, volumeState(data)),
+      badge: data && [h(Badge, volumeState(data)), faultBadges(data)],
       actions: data && actions(data, project),
     },
     loaded(result, (volume) => [
@@ -116,12 +117,12 @@ function notices(volume: VolumeView): Content {
     CannotMove && `The data has not left its node: ${CannotMove}`,
     volume.Standby?.Error && `The standby copy is not renewed: ${volume.Standby.Error}`,
     LastBackup?.Warning,
-    volume.RepositoryCheck?.Damage && `Its repository is damaged: ${volume.RepositoryCheck.Damage}`,
     ...Users.map(({ Warning }) => Warning),
   ];
   return [
     Operation && h(Progress, { operation: Operation }),
     Message && h(Notice, { tone: isLost(volume) ? 'error' : 'neutral' }, Message),
+    backupFaultsOf(volume).map(({ message }) => h(Notice, { tone: 'error' }, message)),
     warnings.map((warning) => warning && h(Notice, { tone: 'warning' }, warning)),
   ];
 }
@@ -143,7 +144,7 @@ function dataCard(volume: VolumeView, project: string): Content {
 }
 
 function safetyCard(volume: VolumeView): Content {
-  const { OnNodeLoss, LastBackup, NextBackupAt, RepositoryCheck, Generation, Followed } = volume;
+  const { OnNodeLoss, NextBackupAt, RepositoryCheck, Generation, Followed } = volume;
   const apart = volume.Users.flatMap(({ Service, Warning }) => (Followed && Warning ? Service : []));
   const facts = {
     Tasks:
@@ -154,9 +155,10 @@ function safetyCard(volume: VolumeView): Content {
           : 'get the directory of their own node',
     'If its node is lost': OnNodeLoss && ON_NODE_LOSS[OnNodeLoss],
     'Standby copy': Followed ? standbyCopy(volume) : undefined,
-    'Last backup': LastBackup ? h(Time, { at: LastBackup.At }) : muted('never'),
+    'Last backup': lastBackup(volume),
     'Next backup': NextBackupAt ? h(Time, { at: NextBackupAt }) : muted('not scheduled'),
-    'Backups last checked': RepositoryCheck?.CheckedAt && h(Time, { at: RepositoryCheck.CheckedAt }),
+    [RepositoryCheck?.Error === undefined ? 'Backups last checked' : 'Last check failed']:
+      RepositoryCheck?.CheckedAt && h(Time, { at: RepositoryCheck.CheckedAt }),
     Generation,
   };
   return h(Card, { title: 'Protection' }, h(Facts, { facts }));

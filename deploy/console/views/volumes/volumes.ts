@@ -3,7 +3,8 @@ import type { VolumeView } from '#proto/api/volumes.ts';
 import { operationText } from '#proto/text/volumes.ts';
 import { useApi } from '../../client/use-api.ts';
 import { bytesText } from '../../model/format.ts';
-import { hasFailedBackup, listedVolumes, placeOf, sizeText, volumeState } from '../../model/lists/volumes.ts';
+import { backupFaultsOf } from '../../model/lists/backups.ts';
+import { listedVolumes, placeOf, sizeText, volumeState } from '../../model/lists/volumes.ts';
 import { Badge } from '../../parts/badge.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { List, ListFilter, muted, objectLinks, withData, withDetail } from '../../parts/list.ts';
@@ -48,9 +49,16 @@ export function standbyCopy({ Standby }: VolumeView): Content {
   return html`${copy} ${error && h(Badge, { tone: 'error', text: 'not renewed' })}`;
 }
 
-function lastBackup(volume: VolumeView): Content {
-  const time = volume.LastBackup ? h(Time, { at: volume.LastBackup.At }) : muted('never');
-  return html`${time} ${hasFailedBackup(volume) && h(Badge, { tone: 'error', text: 'last attempt failed' })}`;
+export function lastBackup(volume: VolumeView): Content {
+  const { LastBackup, RepositoryCheck } = volume;
+  const time = LastBackup
+    ? h(Time, { at: LastBackup.At })
+    : muted(RepositoryCheck?.Damage ? 'missing' : 'never');
+  return html`${time} ${faultBadges(volume)}`;
+}
+
+export function faultBadges(volume: VolumeView): Content {
+  return backupFaultsOf(volume).map(({ state }) => html`${h(Badge, state)} `);
 }
 
 export function Volumes(): Content {

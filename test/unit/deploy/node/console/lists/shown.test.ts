@@ -2,9 +2,10 @@ import test from 'ava';
 import { grantableRoles, mayCreateTokens, quotaRows } from '#deploy/console/model/lists/access.ts';
 import { alertHref, openAlerts, silenceLines, silenceScopeText } from '#deploy/console/model/lists/alerts.ts';
 import { auditFilters, resultState } from '#deploy/console/model/lists/audit.ts';
+import { backupFaultsOf } from '#deploy/console/model/lists/backups.ts';
 import { isOpenable, routeProblems, routeRows } from '#deploy/console/model/lists/routes.ts';
 import { configText } from '#deploy/console/model/lists/secrets.ts';
-import { hasFailedBackup, listedVolumes, placeOf } from '#deploy/console/model/lists/volumes.ts';
+import { listedVolumes, placeOf } from '#deploy/console/model/lists/volumes.ts';
 import type { ListedAlertView } from '#proto/api/alerts.ts';
 import type { CertificateView, RouteView } from '#proto/api/ingress.ts';
 import { AT, outcome, volumeView } from '../../../cli/volume/support.ts';
@@ -30,8 +31,23 @@ test('volumes: the data is the followed folder, or else the folders of all nodes
   ] as const;
   t.deepEqual(placeOf(volumeView({ Copies })), { nodes: ['w1'], bytes: undefined });
   t.deepEqual(placeOf(volumeView({ Copies, Followed: false })), { nodes: ['w2', 'w3'], bytes: 5 });
-  t.true(hasFailedBackup(volumeView({ Outcomes: [outcome('backup', 'is full')] })));
-  t.false(hasFailedBackup(volumeView({ Outcomes: [outcome('backup'), outcome('move', 'no rsync')] })));
+});
+
+test('volumes: a failed backup, a failed check and damage are each shown', (t) => {
+  const faultsOf = (fields: Parameters<typeof volumeView>[0]): string[] =>
+    backupFaultsOf(volumeView(fields)).map(({ state }) => state.text);
+  const check = { Repository: '/r', Requested: false };
+  t.deepEqual(
+    faultsOf({ Outcomes: [outcome('backup'), outcome('move', 'no rsync')], RepositoryCheck: check }),
+    [],
+  );
+  t.deepEqual(
+    faultsOf({
+      Outcomes: [outcome('backup', 'is full')],
+      RepositoryCheck: { ...check, Error: 'EOF', Damage: 'lacks data' },
+    }),
+    ['backup failed', 'check failed', 'repository damaged'],
+  );
 });
 
 function routeTo(
