@@ -37,7 +37,7 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
       files: undefined,
       firstStart: undefined,
       lastPause: undefined,
-      lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
+      lastBackup: lastBackup && { ...lastBackup, isMissing: undefined, series: undefined },
       losses: undefined,
       copies: copies.map((copy) => ({
         ...copy,
@@ -48,13 +48,22 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
       operation: operation && {
         ...withStoredStep(operation),
         group: undefined,
+        status: operation.status && {
+          ...operation.status,
+          backup: operation.status.backup && { ...operation.status.backup, series: undefined },
+        },
         standby: operation.standby && { ...operation.standby, writers: undefined },
       },
     };
   },
   cluster: (row) => {
     const { backup } = row;
-    const last = backup?.last && { ...backup.last, isMissing: undefined, lacksImages: undefined };
+    const last = backup?.last && {
+      ...backup.last,
+      isMissing: undefined,
+      lacksImages: undefined,
+      series: undefined,
+    };
     return { ...row, line: undefined, backup: backup && { ...backup, last } };
   },
   deployment: (row) => {

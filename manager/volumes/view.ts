@@ -24,6 +24,7 @@ import { repositoryView } from '../api/convert/backup-replies.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
+import { lossesTextOf } from '../orchestrator/volumes/missing-backups.ts';
 import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import { whyNotLoaded } from '../orchestrator/volumes/operations/begin.ts';
@@ -67,6 +68,10 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
   const location = settingsOfVolume(view, volume).backupRepository?.location;
   const { cluster } = wholeOf(view);
   const check = location && (checkOf(cluster, partAt(location, 'volumes')) ?? checkOf(cluster, location));
+  const recorded =
+    check && volume.lastBackup?.repository === check.repository
+      ? [{ volume, backup: volume.lastBackup }]
+      : [];
   const operation = majorOperationOf(volume);
   const waits = whyStopWaits(view, volume, nowMs)?.reason ?? whyLoadWaits(view, volume);
   return {
@@ -86,7 +91,7 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     ...((volume.standby !== undefined || getsStandby(view, volume)) && {
       Standby: standbyView(view, volume),
     }),
-    ...(check && { RepositoryCheck: repositoryView(check) }),
+    ...(check && { RepositoryCheck: repositoryView(check, lossesTextOf(recorded)) }),
     ...(nextBackupMs !== undefined && { NextBackupAt: timestamp(nextBackupMs) }),
     Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
     Losses: openLossesOf(volume).map((loss) => lossView(view, volume, loss, nowMs)),

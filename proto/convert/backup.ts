@@ -2,6 +2,7 @@ import type * as wire from '../gen/shoal.ts';
 import type {
   Ancestor,
   BackupFailure,
+  BackupSeries,
   Line,
   ManagersBackup,
   RepositoryCheck,
@@ -20,6 +21,17 @@ import {
   uint64,
 } from './shape.ts';
 
+const series = messageConverter<BackupSeries, wire.BackupSeries>('series of backups', {
+  key: text,
+  kept: uint32,
+  expired: uint32,
+  newestAtMs: uint64,
+  previousAtMs: uint64,
+  missing: optional(uint32),
+  lost: optional(uint32),
+  lostAtMs: optional(uint64),
+});
+
 export const backup = messageConverter<VolumeBackup, wire.VolumeBackup>('backup', {
   id: text,
   atMs: uint64,
@@ -28,6 +40,7 @@ export const backup = messageConverter<VolumeBackup, wire.VolumeBackup>('backup'
   warning: optional(text),
   isMissing: optional(flag),
   lacksImages: optional(flag),
+  series: optional(series),
 });
 
 const failure = messageConverter<BackupFailure, wire.BackupFailure>('failure of a backup', {

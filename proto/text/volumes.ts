@@ -71,7 +71,7 @@ export function checkLines(
   const ago = (time: string): string => `${humanAge(Date.parse(time), nowMs).toLowerCase()} ago`;
   const all = AllReadAt ? `The last full check began ${ago(AllReadAt)}` : 'No full check has finished yet';
   return [
-    `Repository ${Repository}: ${CheckedAt ? `last checked ${ago(CheckedAt)}` : 'not checked yet'}. ${all}.`,
+    `Repository ${Repository}: ${CheckedAt ? `${error === undefined ? 'last checked' : 'a check was last tried'} ${ago(CheckedAt)}` : 'not checked yet'}. ${all}.`,
     ...(Damage === undefined ? [] : [`IT IS DAMAGED: ${Damage}`]),
     ...(error === undefined ? [] : [`THE LAST CHECK FAILED: ${error}`]),
   ];

@@ -74,6 +74,15 @@ of repositories and nodes, which have their own clocks:
   - volume.lastBackup.atMs
   - volume.operation.status.asOfMs
   - volume.operation.status.backup.atMs
+  - cluster.backup.last.series.lostAtMs
+  - cluster.backup.last.series.newestAtMs
+  - cluster.backup.last.series.previousAtMs
+  - volume.lastBackup.series.lostAtMs
+  - volume.lastBackup.series.newestAtMs
+  - volume.lastBackup.series.previousAtMs
+  - volume.operation.status.backup.series.lostAtMs
+  - volume.operation.status.backup.series.newestAtMs
+  - volume.operation.status.backup.series.previousAtMs
 records, and delays that may come early or late once:
   - credential.maker.userAtMs
   - owner.maker.userAtMs

@@ -20,6 +20,8 @@ import { basename, dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { mount, unmountDetach } from '#agent/core/linux/sys.ts';
 import { givenAccess } from '#manager/volumes/backups/trial.ts';
+import { systemClock } from '#proto/base/clock.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import { HTTP_CONNECTIONS } from '#proto/types/volumes/connections.ts';
 import { BackupLab } from '#test/support/engine/backup-lab.ts';
@@ -33,6 +35,8 @@ import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 const RCLONE = findProgram('rclone');
 const KEEP_ONE = { 'shoal.backup.keep': 'last=1' };
+/** By this clock, each backup is too old to stay for its age alone. */
+const LATER = { clock: { ...systemClock, wallMs: () => Date.now() + 3 * DAY_MS } };
 
 /** Starts `rclone serve` on loopback. */
 async function serve(
@@ -70,7 +74,7 @@ async function checkStorage(t: ExecutionContext, lab: BackupLab, secretName: str
 }
 
 test.serial.skipIf(RCLONE === undefined)('REST server with a password', async (t) => {
-  await using lab = new BackupLab();
+  await using lab = new BackupLab(LATER);
   const env = { RESTIC_REST_USERNAME: 'ann', RESTIC_REST_PASSWORD: 'p@ss/w:rd #$&' };
   await using server = await serve(lab, ['restic', '--user=ann', `--pass=${env.RESTIC_REST_PASSWORD}`]);
   lab.access = { ...lab.access, repository: `rest:${server.url}/shop`, env };
@@ -80,7 +84,7 @@ test.serial.skipIf(RCLONE === undefined)('REST server with a password', async (t
 test.serial.skipIf(RCLONE === undefined)(
   'append-only REST server: the backup succeeds with a warning',
   async (t) => {
-    await using lab = new BackupLab();
+    await using lab = new BackupLab(LATER);
     await using server = await serve(lab, ['restic', '--append-only']);
     lab.access = { ...lab.access, repository: `rest:${server.url}` };
     await lab.backUp();
@@ -104,7 +108,7 @@ test.serial.skipIf(RCLONE === undefined)(
 );
 
 test.serial('S3, with the fewest connections', async (t) => {
-  await using lab = new BackupLab();
+  await using lab = new BackupLab(LATER);
   await using servers = new StorageServers();
   await using _leader = lab.repositories.connections.shareThrough((runs) =>
     Promise.resolve(runs.map((run) => ({ ...run, connections: HTTP_CONNECTIONS.min }))),
@@ -125,7 +129,7 @@ test.serial.skipIf(RCLONE === undefined)(
   'SFTP server: needs the right key, and must have the known one',
   async (t) => {
     let restic = findProgram('restic');
-    await using lab = new BackupLab({ findRestic: () => restic });
+    await using lab = new BackupLab({ ...LATER, findRestic: () => restic });
     const [own, host, other] = ['own', 'host', 'other'].map((name) => join(lab.folder, name)) as [
       string,
       string,
@@ -215,7 +219,7 @@ test.serial('a server that never answers, or refuses connections, is unreachable
 test.serial(
   'retention spares other clusters and epochs, an earlier volume, and data that was replaced',
   async (t) => {
-    await using lab = new BackupLab();
+    await using lab = new BackupLab(LATER);
     await lab.repositories.prepare(() => lab.access, timeLimit());
     const save = async (access: object, stamp: object, isMoved = false): Promise<string> => {
       const volume = { name: 'data', ...STAMP, ...stamp };
@@ -238,6 +242,27 @@ test.serial(
   },
 );
 
+test.serial('retention spares recent backups, and counts those that it leaves', async (t) => {
+  await using lab = new BackupLab();
+  const backups = [await lab.backUp(KEEP_ONE), await lab.backUp(KEEP_ONE), await lab.backUp(KEEP_ONE)];
+  t.deepEqual(
+    await lab.ids(),
+    backups.map((backup) => backup?.id),
+  );
+  t.deepEqual(
+    backups.map((backup) => backup?.series?.kept),
+    [0, 1, 2],
+  );
+});
+
+test.serial('a snapshot with wrong contents hides no other', async (t) => {
+  await using lab = new BackupLab();
+  const [first, second] = [await lab.backUp(), await lab.backUp()];
+  const [file = ''] = globSync(join(lab.access.repository, `snapshots/${first?.id}*`));
+  writeFileSync(file, randomBytes(statSync(file).size));
+  t.deepEqual(await lab.ids(), [second?.id]);
+});
+
 /** Starts a backup that holds its lock until `end` is called. */
 async function holdLock(lab: BackupLab): Promise<{ end: () => void; ended: Promise<unknown> }> {
   const gate = Promise.withResolvers<void>();
@@ -251,7 +276,7 @@ async function holdLock(lab: BackupLab): Promise<{ end: () => void; ended: Promi
 }
 
 test.serial('retention waits for a running backup, which succeeds', async (t) => {
-  await using lab = new BackupLab();
+  await using lab = new BackupLab(LATER);
   const first = await lab.backUp();
   const other = await holdLock(lab);
   const second = await lab.backUp(KEEP_ONE);
@@ -265,7 +290,7 @@ test.serial('retention waits for a running backup, which succeeds', async (t) =>
 });
 
 test.serial('the lock of a killed restic is removed; its password was not in its arguments', async (t) => {
-  await using lab = new BackupLab();
+  await using lab = new BackupLab(LATER);
   await lab.backUp();
   const killed = await holdLock(lab);
   const children = readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8').split(' ');
@@ -432,7 +457,7 @@ test.serial('a link whose target is not UTF-8 returns unchanged, or the backup w
 });
 
 test.serial('images go with the last backup of the managers that names them', async (t) => {
-  await using lab = new BackupLab();
+  await using lab = new BackupLab(LATER);
   await lab.repositories.prepare(() => lab.access, timeLimit());
   const savePair = async (): Promise<string[]> => {
     const common = { source: lab.dataPath, signal: timeLimit() };

@@ -90,7 +90,7 @@ export const PARTS: readonly Part[] = [
   { name: 'replicated', files: ['release/data/{replicated,whole-cluster}'], prepare: [fetchDataArchives] },
   {
     name: 'volumes',
-    files: ['release/{backup-storage,volumes-on-node}', 'release/data/storage-servers'],
+    files: ['release/{backup-outages,backup-storage,volumes-on-node}', 'release/data/storage-servers'],
     prepare: [fetchStorageServers],
   },
   { name: 'backup-lines', files: ['release/backup-lines'] },

@@ -1,15 +1,18 @@
+import { createHash } from 'node:crypto';
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { refused } from '#proto/base/errors.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { RepositoryFindings } from '#proto/types/volumes/backup-state.ts';
+import { hasFailed, ResticError } from './failures.ts';
 import { LOCK_WAIT_MS_MAX, type LockModules, whenUnlocked } from './locks.ts';
-import { parseFault } from './output.ts';
+import { type Claim, parseClaim } from './output.ts';
 import { type Credentials, isFolder, PATIENT } from './restic.ts';
 
 /*
  * Finds and repairs damage in a repository. restic stores no data that its index lists, whether or not the storage still has it.
  * So a repair takes the bad files ("packs") out of the index, and the next backup of each volume then stores that data again.
+ * A repair can delete what restic fails to download. So `restic check` only names suspects, and another request must confirm each.
  */
 
 /** The part `number` of all data, from 1 to `of`. */
@@ -19,9 +22,12 @@ export interface DataPart {
 }
 
 interface Faults {
-  lost: number;
-  isIncomplete: boolean;
-  readonly rotten: string[];
+  /** How many files the index lists that are missing or cut short, or are a part of the index and unreadable. */
+  readonly lost: number;
+  readonly isIncomplete: boolean;
+  readonly rotten: readonly string[];
+  /** A file of which restic has claimed damage that was not confirmed. */
+  readonly doubted?: string | undefined;
 }
 
 /** Checks take no lock, so that backups go on. One that meets a prune sees damage that the next does not. */
@@ -66,13 +72,16 @@ export async function verify(
   modules: LockModules,
   signal: AbortSignal,
 ): Promise<RepositoryFindings> {
+  // restic takes a file that is cut short for a broken download, so such files leave the index first.
+  const lostBefore = await countLostFiles(access, modules, signal);
+  if (lostBefore > 0) await repairIndex(access, modules, signal);
   const { lost, isIncomplete, rotten } = await confirmedFaults(access, part, modules, signal);
   const areDropped = rotten.length > 0 && (await dropPacks(access, rotten, modules, signal));
   if (lost > 0 || areDropped) await repairIndex(access, modules, signal);
   const known = [...new Set([...access.rottenPacks, ...(areDropped ? [] : rotten)])].slice(0, ROTTEN_MAX);
   const rottenPacks = await presentPacks(access, known, modules, signal);
   if (rottenPacks.length > 0) return { damage: rottenText(rottenPacks), rottenPacks };
-  const bad = lost + rotten.length;
+  const bad = lostBefore + lost + rotten.length;
   if (bad === 0 && !isIncomplete) return {};
   const found = bad > 0 ? `${bad} of its files were missing or had wrong contents, so some` : 'some';
   return {
@@ -97,27 +106,35 @@ async function confirmedFaults(
   signal: AbortSignal,
 ): Promise<Faults> {
   for (let looks = 1; ; looks++) {
-    const faults = await findFaults(access, part, modules, signal);
+    const faults = await confirm(access, await findClaims(access, part, modules, signal), modules, signal);
+    const { lost, isIncomplete, rotten, doubted } = faults;
     // No prune changes the contents of a file.
-    if (faults.rotten.length > 0 || (faults.lost === 0 && !faults.isIncomplete) || looks === LOOKS_MAX)
-      return faults;
+    const isCertain = rotten.length > 0 || (lost === 0 && !isIncomplete) || looks === LOOKS_MAX;
+    if (doubted === undefined && isCertain) return faults;
+    if (doubted !== undefined && looks === LOOKS_MAX)
+      throw new ResticError(
+        'other',
+        access.repository,
+        `its check fails at ${packPath(doubted)}, but no damage is confirmed`,
+      );
   }
 }
 
 /** Without a part, only compares the index with the files. Throws if the check fails for another cause than damage. */
-async function findFaults(
+async function findClaims(
   access: Credentials,
   part: DataPart | undefined,
   { restic }: LockModules,
   signal: AbortSignal,
-): Promise<Faults> {
-  const faults: Faults = { lost: 0, isIncomplete: false, rotten: [] };
+): Promise<Claim[]> {
+  const claims: Claim[] = [];
+  let isIncomplete = false;
   const enough = new AbortController();
   const onLine = (line: string): boolean => {
-    const fault = parseFault(line);
-    if (fault?.kind === 'rotten' && faults.rotten.length < ROTTEN_MAX) faults.rotten.push(fault.pack);
-    if (fault?.kind === 'lost') faults.lost += 1;
-    faults.isIncomplete ||= fault?.kind === 'incomplete';
+    const claim = parseClaim(line);
+    // There is one such line for each piece of data.
+    if (claim && !(claim.kind === 'incomplete' && isIncomplete)) claims.push(claim);
+    isIncomplete ||= claim?.kind === 'incomplete';
     if (part === undefined && line.startsWith(INDEX_CHECKED)) enough.abort(new Error('the index is checked'));
     return false;
   };
@@ -127,10 +144,55 @@ async function findFaults(
     .call(access, { ...call, signal: AbortSignal.any([signal, enough.signal]) })
     .catch((error: unknown) => {
       signal.throwIfAborted();
-      const isDamaged = faults.lost + faults.rotten.length > 0 || faults.isIncomplete;
-      if (!isDamaged && !enough.signal.aborted) throw error;
+      const mayBeDamaged = claims.length > 0 && (hasFailed(error, 'damaged') || hasFailed(error, 'other'));
+      if (!mayBeDamaged && !enough.signal.aborted) throw error;
     });
-  return faults;
+  return claims;
+}
+
+/** Throws if a request fails. A pack is rotten if two complete downloads, restic's and this one, have the same wrong hash. */
+async function confirm(
+  access: Credentials,
+  claims: readonly Claim[],
+  modules: LockModules,
+  signal: AbortSignal,
+): Promise<Faults> {
+  const packsOf = (kind: Claim['kind']): string[] =>
+    claims.flatMap((claim) => (claim.kind === kind && 'pack' in claim ? claim.pack : []));
+  const lost = new Set([...packsOf('absent'), ...packsOf('resized')]);
+  let [doubted] = await presentPacks(access, packsOf('absent'), modules, signal);
+  const rotten: string[] = [];
+  for (const claim of claims) {
+    if (claim.kind !== 'suspect' || lost.has(claim.pack)) continue;
+    if (doubted !== undefined || rotten.length === ROTTEN_MAX) break;
+    const hash = await hashOfPack(access, claim.pack, modules, signal);
+    if (hash !== claim.pack && claim.hashes.includes(hash)) rotten.push(claim.pack);
+    else doubted = claim.pack;
+  }
+  return {
+    lost: lost.size + claims.filter(({ kind }) => kind === 'broken-index').length,
+    isIncomplete: claims.some(({ kind }) => kind === 'incomplete'),
+    rotten,
+    doubted,
+  };
+}
+
+/** The id of a pack is the SHA-256 of its contents. restic prints them also if they are wrong. */
+async function hashOfPack(
+  access: Credentials,
+  pack: string,
+  { restic }: LockModules,
+  signal: AbortSignal,
+): Promise<string> {
+  const call = {
+    args: ['cat', 'pack', pack],
+    patience: PATIENT,
+    isReadOnly: true,
+    avoidsCache: true,
+    signal,
+  };
+  const chunks = await restic.call(access, call);
+  return chunks.reduce((hash, chunk) => hash.update(chunk), createHash('sha256')).digest('hex');
 }
 
 /** Takes packs out of use. Returns false if neither restic nor Shoal can do that in this storage. */
@@ -159,7 +221,8 @@ async function presentPacks(
   signal: AbortSignal,
 ): Promise<string[]> {
   const present: string[] = [];
-  const onLine = (id: string): boolean => packs.includes(id) && present.push(id) > 0;
+  const wanted = new Set(packs);
+  const onLine = (id: string): boolean => wanted.has(id) && present.push(id) > 0;
   if (packs.length > 0)
     await restic.call(access, {
       args: ['list', 'packs'],

@@ -1,7 +1,10 @@
 import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 
-/* Turns restic's messages into errors with a remedy. Its exit codes tell causes apart only from version 0.17 on. */
+/*
+ * Turns restic's failures into errors with a remedy. Its exit codes tell some causes apart from version 0.17 on. For the others,
+ * and for version 0.14 of Debian 12, its messages choose the remedy and whether to try again. No repair follows from them alone.
+ */
 
 export type FailureKind =
   | 'missing'
@@ -19,7 +22,16 @@ export type FailureKind =
 const DETAIL_LINES_MAX = 3;
 const DETAIL_CHARS_MAX = 600;
 
-const DISK_FULL = /no space left on device|quota exceeded|insufficient storage|\(507\)|storage.*full/i;
+const EXIT_CODES: Readonly<Record<number, FailureKind>> = { 10: 'missing', 11: 'locked', 12: 'password' };
+
+/** Addresses, paths, host names and quoted file names. Users choose them, so they may contain any word. */
+const NAMES = /"[^"\n]*"|(?<![^\s(])(\w+:)*\/\S*|(?<=\b(lookup|hostname|to host) )\S+/g;
+
+/** After the cause, restic complains that it cannot set the times of each file that it has not written. */
+const CONSEQUENCE = ': UtimesNano: no such file';
+
+const DISK_FULL =
+  /no space left on device|quota exceeded|insufficient storage|\(507\)|minimum free \w+ threshold/i;
 
 /** Answers of a server that restic repeats its request after, although they do not change. */
 const REFUSED = /\(40[13]\)|bucket does not exist/;
@@ -49,11 +61,11 @@ const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
   ],
   [
     'unreachable',
-    /dial tcp|connection (refused|reset|lost|closed)|no such host|could not resolve|no route to host|timed out|timeout|x509|tls:|\bEOF\b|\(50[234]\)/i,
+    /dial tcp|connection (refused|reset|lost|closed)|no such host|could not resolve|no route to host|timed out|timeout|x509|tls:|\bEOF\b|\((429|50[234])\)|reduce your request rate|partial download/i,
   ],
   [
     'damaged',
-    /ciphertext verification failed|wrong data returned|invalid data returned|not found in (repository|index)|<data\/.*(no such file or directory|does not exist)|UtimesNano: no such file/,
+    /ciphertext verification failed|wrong data returned|invalid data returned|not found in (repository|index)|<data\/.*(no such file or directory|does not exist)/,
   ],
 ];
 
@@ -117,23 +129,27 @@ export function hasFailed(error: unknown, kind: FailureKind): error is ResticErr
   return error instanceof ResticError && error.kind === kind;
 }
 
-/** Returns the cause that restic's error output names. */
-export function failureKindOf(stderr: string): FailureKind {
-  const text = messagesIn(stderr).join('\n');
-  return PATTERNS.find(([, pattern]) => pattern.test(text))?.[0] ?? 'other';
+/** Returns the cause that restic's exit code names, or else its error output. */
+export function failureKindOf(stderr: string, code = 1): FailureKind {
+  const text = messagesIn(stderr).join('\n').replace(NAMES, '');
+  return EXIT_CODES[code] ?? PATTERNS.find(([, pattern]) => pattern.test(text))?.[0] ?? 'other';
+}
+
+/** Whether a line says why a file was not restored. restic 0.14 goes on after that, and may exit with 0. */
+export function isSkippedFile(line: string): boolean {
+  return line.includes('ignoring error for');
 }
 
 /** Returns the last messages of restic's error output as one short line. */
 export function detailOf(stderr: string): string {
-  // After the cause, restic complains that it cannot set the times of each file that it has not written.
-  const causes = messagesIn(stderr).filter((line) => !line.includes(': UtimesNano: no such file'));
+  const causes = messagesIn(stderr).filter((line) => !line.includes(CONSEQUENCE));
   const messages = [...new Set(causes)].slice(-DETAIL_LINES_MAX);
   return messages.join('; ').slice(0, DETAIL_CHARS_MAX);
 }
 
 /** Whether a line of the error output shows that further attempts are in vain. */
 export function isHopeless(line: string): boolean {
-  return [DISK_FULL, REFUSED, LOCK_VANISHED].some((pattern) => pattern.test(line));
+  return [DISK_FULL, REFUSED, LOCK_VANISHED].some((pattern) => pattern.test(line.replace(NAMES, '')));
 }
 
 /** Returns the request that restic is going to repeat, if a line of its error output says so. */

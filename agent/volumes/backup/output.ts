@@ -7,37 +7,63 @@ import { type StoredBackup, subjectOf } from '#proto/types/volumes/backups.ts';
 /** The length of the ids that restic shows. Version 0.14 reports no longer one after a backup. */
 const SHORT_ID_CHARS = 8;
 
-/** Returns Shoal's backups in the output of `restic snapshots`, the oldest first. */
-export function parseSnapshots(text: string): StoredBackup[] {
+type Snapshot = Readonly<Record<string, unknown>> & { readonly id: string };
+
+/** Reads the output of `restic snapshots`. */
+export function parseSnapshots(text: string): Snapshot[] {
   const snapshots = maybeParseJson(text.trim().split('\n').at(-1) ?? '');
   if (snapshots === null) return [];
   if (!Array.isArray(snapshots)) throw unexpected('snapshots');
+  return snapshots.filter(isSnapshot);
+}
+
+/** Reads the output of `restic cat snapshot`, which lacks the id. */
+export function parseSnapshot(id: string, text: string): Snapshot {
+  const snapshot = maybeParseJson(text);
+  if (!isJsonObject(snapshot)) throw unexpected('cat');
+  return { ...snapshot, id };
+}
+
+function isSnapshot(value: unknown): value is Snapshot {
+  return isJsonObject(value) && isId(value['id']);
+}
+
+/** Returns the snapshots that are Shoal's backups, the oldest first. */
+export function backupsIn(snapshots: readonly unknown[]): StoredBackup[] {
   return snapshots.flatMap(backupOf).sort((a, b) => a.atMs - b.atMs);
 }
 
-/** Returns all backups in the output of `restic forget` for one group, and those that it would delete; the oldest first. */
-export function parseForgetting(text: string): Record<'series' | 'expired', StoredBackup[]> {
+/** Returns the backups that `restic forget` would delete. */
+export function parseExpired(text: string): StoredBackup[] {
   const groups = maybeParseJson(text.split('\n').find((line) => line.startsWith('[')) ?? '[]');
   if (!Array.isArray(groups)) throw unexpected('forget');
-  const backupsIn = (...names: string[]): StoredBackup[] =>
-    groups
-      .flatMap((group: unknown) => names.flatMap((name) => (isJsonObject(group) ? group[name] : [])))
-      .flatMap(backupOf)
-      .sort((a, b) => a.atMs - b.atMs);
-  return { series: backupsIn('keep', 'remove'), expired: backupsIn('remove') };
+  return backupsIn(groups.flatMap((group: unknown) => (isJsonObject(group) ? group['remove'] : [])));
 }
 
-/** A fault that `restic check` reports. `lost`: the index names a file that is missing or cut short, or cannot be read itself. */
-export type Fault =
-  { readonly kind: 'lost' | 'incomplete' } | { readonly kind: 'rotten'; readonly pack: string };
+/**
+ * What a line of `restic check` claims. Neither its exit code nor the JSON of newer versions tells a failed request from damage.
+ * - `absent`: the index names a file that the storage has not listed, perhaps because the listing has failed.
+ * - `resized`: the storage has listed the file with another size.
+ * - `suspect`: reading the file has failed. After a complete download, `hashes` has the hash of what arrived.
+ * - `broken-index`: a file of the index has arrived, with wrong contents.
+ * - `incomplete`: a backup needs data that the index lacks.
+ */
+export type Claim =
+  | { readonly kind: 'broken-index' | 'incomplete' }
+  | { readonly kind: 'absent' | 'resized'; readonly pack: string }
+  | { readonly kind: 'suspect'; readonly pack: string; readonly hashes: readonly string[] };
 
-export function parseFault(line: string): Fault | undefined {
-  if (/^pack \w+: (does not exist|unexpected file size)|error loading index/.test(line))
-    return { kind: 'lost' };
-  const [, pack] =
-    /^(?:Pack ID does not match, want|pack) (\w{64})(?:, got| contains \d+ errors)/.exec(line) ?? [];
-  if (pack !== undefined) return { kind: 'rotten', pack };
-  return /not found in (the )?(index|repository)/.test(line) ? { kind: 'incomplete' } : undefined;
+export function parseClaim(line: string): Claim | undefined {
+  const [, pack, rest = ''] = /^(?:Pack ID does not match, want|pack) ([0-9a-f]{64})(.*)/.exec(line) ?? [];
+  if (pack === undefined) {
+    if (/error loading index.*(invalid data returned|ciphertext verification failed)/.test(line))
+      return { kind: 'broken-index' };
+    return /not found in (the )?(index|repository)/.test(line) ? { kind: 'incomplete' } : undefined;
+  }
+  if (rest.startsWith(': does not exist')) return { kind: 'absent', pack };
+  if (rest.startsWith(': unexpected file size')) return { kind: 'resized', pack };
+  if (!/^(, got| contains \d+ errors| failed to download)/.test(rest)) return undefined;
+  return { kind: 'suspect', pack, hashes: rest.match(/[0-9a-f]{64}/g) ?? [] };
 }
 
 function backupOf(snapshot: unknown): StoredBackup[] {

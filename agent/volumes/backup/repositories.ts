@@ -15,7 +15,7 @@ import { countLostFiles, type DataPart, refuseRotten, repairIndex, verify } from
 import { hasFailed } from './failures.ts';
 import { linkWarning } from './links.ts';
 import { LOCK_WAIT_MS_MAX, type LockModules, whenUnlocked } from './locks.ts';
-import { parseBackupLine, parseSize, parseSnapshots, unexpected } from './output.ts';
+import { parseBackupLine, parseSize, unexpected } from './output.ts';
 import { checkMayBeNew, prepareRepository } from './prepare.ts';
 import {
   BRIEF,
@@ -27,6 +27,7 @@ import {
   type ResticOpts,
 } from './restic.ts';
 import { Retentions } from './retention.ts';
+import { listBackups } from './snapshots.ts';
 
 export interface RepositoriesModules extends Omit<ResticModules, 'connections'> {
   readonly clock: Clock;
@@ -87,8 +88,9 @@ export class Repositories implements AsyncDisposable {
   /** Returns the backups of all clusters, the oldest first; none if the repository is yet to be created. */
   async list(access: RepositoryAccess, signal: AbortSignal): Promise<StoredBackup[]> {
     try {
-      const output = await this.#read(access, { args: ['snapshots', '--json'], patience: BRIEF, signal });
-      return parseSnapshots(Buffer.concat(output).toString());
+      return await repeatAfterPrune(() =>
+        listBackups(access, this.#modules.restic, { patience: BRIEF, signal }),
+      );
     } catch (error) {
       if (!hasFailed(error, 'missing')) throw error;
       checkMayBeNew(access, this.#hostname);
@@ -107,14 +109,11 @@ export class Repositories implements AsyncDisposable {
     const subject = { ...writerOf(access), ...of };
     const { warning: ofDamage, ...backup } = await this.#saveWhole(access, subject, request);
     await refuseRotten(access, this.#modules, signal);
-    const warning = [
-      ofDamage,
-      of.volume && typeof source === 'string' && (await linkWarning(source, this.#modules.restic, signal)),
-      await this.#retentions.apply(access, { subject, keep }, signal),
-    ]
-      .filter(Boolean)
-      .join('; ');
-    return { ...backup, repository: access.repository, ...(warning && { warning }) };
+    const ofLinks =
+      of.volume && typeof source === 'string' && (await linkWarning(source, this.#modules.restic, signal));
+    const retained = await this.#retentions.apply(access, { subject, keep, id: backup.id }, signal);
+    const warning = [ofDamage, ofLinks, retained.warning].filter(Boolean).join('; ');
+    return { ...backup, ...retained, repository: access.repository, ...(warning && { warning }) };
   }
 
   /** See `verify` in damage.ts. */

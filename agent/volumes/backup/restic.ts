@@ -111,9 +111,7 @@ export class Restic {
   async #run(access: Credentials, call: Call): Promise<readonly Buffer[]> {
     const spec = await this.#specOf(access, call);
     const result = await ResticRun.toEnd(spec, call, this.#modules.clock);
-    // restic 0.14 goes on after a file that it cannot restore.
-    if (result.code === 0 && !result.gaveUp && !result.stderr.includes('ignoring error for'))
-      return result.output;
+    if (result.code === 0 && !result.gaveUp && result.skipped === undefined) return result.output;
     const failure = this.#failureOf(result, access, call);
     if (!hasFailed(failure, 'no-session')) throw failure;
     throw (await this.#loginFailure(access, call.signal)) ?? failure;
@@ -180,11 +178,12 @@ export class Restic {
   }
 
   #failureOf(
-    { code, stderr, gaveUp }: RunResult,
+    { code, stderr: last, gaveUp, skipped = '' }: RunResult,
     { repository }: Credentials,
     { args, patience }: Call,
   ): ShoalError {
     const { hostname } = this.#opts;
+    const stderr = `${skipped}\n${last}`.trim();
     const where = `${repository} on ${hostname}`;
     const name = isFolder({ repository }) ? where : repository;
     const detail = detailOf(stderr.replaceAll(`${REPOSITORY_PATH}/`, () => `${repository}/`));
@@ -194,7 +193,7 @@ export class Restic {
       return stderr.includes('ENOENT') && stderr.includes(repository)
         ? new ResticError('missing', name, 'no such directory')
         : new ShoalError('INTERNAL', `cannot start restic on ${hostname}: ${stderr}`);
-    const kind = code === INCOMPLETE && args[0] === 'backup' ? 'incomplete' : failureKindOf(stderr);
+    const kind = code === INCOMPLETE && args[0] === 'backup' ? 'incomplete' : failureKindOf(stderr, code);
     return new ResticError(kind, name, detail || `restic has ended with code ${code}`);
   }
 }

@@ -1,18 +1,16 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Retention } from '#proto/types/settings/backup-types.ts';
-import {
-  type BackupSubject,
-  deletableOf,
-  type StoredBackup,
-  seriesTagsOf,
-} from '#proto/types/volumes/backups.ts';
+import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
+import { type BackupSubject, deletableOf, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { isSameLine } from '#proto/types/volumes/lines.ts';
 import { newestSharedOf } from '#proto/types/volumes/moments.ts';
+import { countSeries, seriesKeyOf } from '#proto/types/volumes/series.ts';
 import { hasFailed } from './failures.ts';
 import { type LockModules, type LockWait, whenUnlocked } from './locks.ts';
-import { parseForgetting, parseSnapshots } from './output.ts';
+import { parseExpired } from './output.ts';
 import { type Credentials, PATIENT } from './restic.ts';
+import { listBackups } from './snapshots.ts';
 
 const POSTPONED_MS_MAX = 12 * 3_600_000;
 /** Other backups wait during a prune. What exceeds this is left for the next one. */
@@ -21,6 +19,8 @@ const REPACK_MAX = '1G';
 interface Rule {
   readonly subject: BackupSubject;
   readonly keep: Retention;
+  /** The backup that was just written. */
+  readonly id: string;
 }
 
 interface Postponed {
@@ -41,89 +41,77 @@ export class Retentions implements AsyncDisposable {
     this.#modules = modules;
   }
 
-  /** Returns a warning if the backups cannot be deleted. */
-  async apply(access: Credentials, rule: Rule, signal: AbortSignal): Promise<string | undefined> {
-    const key = `${access.repository} ${seriesTagsOf(rule.subject).join()}`;
+  /** Returns the count of the other backups, and a warning if those that have expired cannot be deleted. */
+  async apply(
+    access: Credentials,
+    rule: Rule,
+    signal: AbortSignal,
+  ): Promise<Pick<VolumeBackup, 'series' | 'warning'>> {
+    if (rule.subject.holdsImages) return {};
+    const key = `${access.repository} ${seriesKeyOf(rule.subject)}`;
     await this.#withdraw(key);
-    if (Object.keys(rule.keep).length === 0) return undefined;
+    let counted: Pick<VolumeBackup, 'series'> = {};
     try {
-      await this.#forget(access, rule, { waitMsMax: 0, signal });
-      return undefined;
+      const stored = await listBackups(access, this.#modules.restic, { patience: PATIENT, signal });
+      const deletable = await this.#deletable(access, rule, stored, signal);
+      const written = stored.find(({ id }) => id === rule.id);
+      if (written) counted = { series: countSeries(written, stored, deletable) };
+      await this.#forget(access, deletable, { waitMsMax: 0, signal }).catch((error: unknown) => {
+        if (!hasFailed(error, 'locked')) throw error;
+        this.#postpone(key, access, deletable);
+      });
+      return counted;
     } catch (error) {
       signal.throwIfAborted();
-      if (!hasFailed(error, 'locked')) return `older backups were not deleted: ${messageOf(error)}`;
-      this.#postpone(key, access, rule);
-      return undefined;
+      return { ...counted, warning: `older backups were not deleted: ${messageOf(error)}` };
     }
   }
 
-  async #forget(access: Credentials, rule: Rule, wait: LockWait): Promise<void> {
-    const { signal } = wait;
-    const forget = async (): Promise<void> => {
-      const ids = (await this.#deletable(access, rule, signal)).map(({ id }) => id);
-      const args = [
-        'forget',
-        '--quiet',
-        ...ids,
-        '--prune',
-        `--max-repack-size=${REPACK_MAX}`,
-        '--cleanup-cache',
-      ];
-      if (ids.length > 0) await this.#modules.restic.call(access, { args, patience: PATIENT, signal });
-    };
-    await whenUnlocked(access, forget, wait, this.#modules);
+  async #forget(access: Credentials, backups: readonly StoredBackup[], wait: LockWait): Promise<void> {
+    if (backups.length === 0) return;
+    const ids = backups.map(({ id }) => id);
+    const args = [
+      'forget',
+      '--quiet',
+      ...ids,
+      '--prune',
+      `--max-repack-size=${REPACK_MAX}`,
+      '--cleanup-cache',
+    ];
+    const call = { args, patience: PATIENT, signal: wait.signal };
+    await whenUnlocked(access, () => this.#modules.restic.call(access, call), wait, this.#modules);
   }
 
-  /** Images go with the last backup of the managers that names them. The newest may belong to one that is being written. */
   async #deletable(
     access: Credentials,
     { subject, keep }: Rule,
+    stored: readonly StoredBackup[],
     signal: AbortSignal,
   ): Promise<StoredBackup[]> {
-    const read = async (of: BackupSubject, ...args: string[]): Promise<string> => {
-      const call = {
-        args: [...args, '--json', `--tag=${seriesTagsOf(of).join(',')}`],
-        patience: PATIENT,
-        signal,
-      };
-      return Buffer.concat(await this.#modules.restic.call(access, { ...call, isReadOnly: true })).toString();
-    };
+    const { restic, clock } = this.#modules;
+    const key = seriesKeyOf(subject);
+    const series = stored.filter((each) => seriesKeyOf(each) === key);
     const counts = Object.entries(keep).map(([period, count]) => `--keep-${period}=${count}`);
-    const { series, expired } = parseForgetting(
-      await read(subject, 'forget', '--dry-run', '--group-by=', ...counts),
-    );
-    const shared = expired.length > 0 ? await this.#newestShared(access, subject, signal) : undefined;
-    const deletable = deletableOf(series, expired).filter(({ id }) => id !== shared?.id);
+    const unprotected = deletableOf(series, series.slice(0, -1), clock.wallMs());
+    if (counts.length === 0 || unprotected.length === 0) return [];
+    const args = ['forget', '--dry-run', '--group-by=', ...counts, '--json', `--tag=${key}`];
+    const output = await restic.call(access, { args, patience: PATIENT, isReadOnly: true, signal });
+    const expired = new Set(parseExpired(Buffer.concat(output).toString()).map(({ id }) => id));
+    const shared = lastSharedOf(subject, stored);
+    const deletable = unprotected.filter(({ id }) => expired.has(id) && id !== shared?.id);
     if (!deletable.some(({ imagesId }) => imagesId)) return deletable;
-    const needed = series
-      .filter(({ id }) => !deletable.some((each) => each.id === id))
-      .map(({ imagesId }) => imagesId);
-    const images = parseSnapshots(await read({ ...subject, holdsImages: true }, 'snapshots'));
-    return [...deletable, ...images.slice(0, -1).filter(({ id }) => !needed.includes(id))];
+    // Images go with the last backup of the managers that names them. The newest may belong to one that is being written.
+    const needed = new Set(
+      series.filter((each) => !deletable.includes(each)).map(({ imagesId }) => imagesId),
+    );
+    const imagesKey = seriesKeyOf({ ...subject, holdsImages: true });
+    const images = stored.filter((each) => seriesKeyOf(each) === imagesKey);
+    return [...deletable, ...images.slice(0, -1).filter(({ id }) => !needed.has(id))];
   }
 
-  /** The uploads of the other volumes of a pause may yet fail, so the last backup that all have stays. */
-  async #newestShared(
-    access: Credentials,
-    subject: BackupSubject,
-    signal: AbortSignal,
-  ): Promise<StoredBackup | undefined> {
-    const { volume, moment, clusterId, epoch } = subject;
-    if (volume === undefined || moment === undefined || moment.volumes.length < 2) return undefined;
-    const args = ['snapshots', '--json', `--tag=cluster=${clusterId},epoch=${epoch}`];
-    const output = await this.#modules.restic.call(access, {
-      args,
-      patience: PATIENT,
-      isReadOnly: true,
-      signal,
-    });
-    const own = parseSnapshots(Buffer.concat(output).toString()).filter((each) => isSameLine(each, subject));
-    return newestSharedOf(own, volume.name, moment.volumes);
-  }
-
-  #postpone(key: string, access: Credentials, rule: Rule): void {
+  #postpone(key: string, access: Credentials, backups: readonly StoredBackup[]): void {
     const ending = new AbortController();
-    const ended = this.#forget(access, rule, { waitMsMax: POSTPONED_MS_MAX, signal: ending.signal })
+    const ended = this.#forget(access, backups, { waitMsMax: POSTPONED_MS_MAX, signal: ending.signal })
       .catch((err: unknown) => {
         if (!ending.signal.aborted) this.#modules.log.warn('cannot delete old backups', { series: key, err });
       })
@@ -140,4 +128,12 @@ export class Retentions implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#postponed.keys()].map((key) => this.#withdraw(key)));
   }
+}
+
+/** The uploads of the other volumes of a pause may yet fail, so the last backup that all have stays. */
+function lastSharedOf(subject: BackupSubject, stored: readonly StoredBackup[]): StoredBackup | undefined {
+  const { volume, moment } = subject;
+  if (volume === undefined || moment === undefined || moment.volumes.length < 2) return undefined;
+  const own = stored.filter((each) => isSameLine(each, subject));
+  return newestSharedOf(own, volume.name, moment.volumes);
 }

@@ -10,7 +10,7 @@ import {
 } from '../../core/linux/processes/confined/confined-process.ts';
 import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
 import { cpuMsOf, ioBytesOf, signalPid } from '../../core/linux/processes/process.ts';
-import { isHopeless, retriedRequestIn } from './failures.ts';
+import { isHopeless, isSkippedFile, retriedRequestIn } from './failures.ts';
 
 /** When a run is given up. By itself, restic waits for a silent server for ever, and retries for up to 15 minutes. */
 export interface Patience {
@@ -37,6 +37,8 @@ export interface RunResult extends ConfinedEnd {
   readonly output: readonly Buffer[];
   /** Why restic was stopped, unless it has ended by itself. */
   readonly gaveUp?: 'silence' | 'errors';
+  /** The first error of a file that restic has skipped. Its consequences may push it out of `stderr`. */
+  readonly skipped?: string | undefined;
 }
 
 const WATCH_PERIOD_MS = 1_000;
@@ -59,6 +61,7 @@ export class ResticRun {
   readonly #abandoned = Promise.withResolvers<ConfinedEnd>();
   readonly #output: Buffer[] = [];
   #outputBytes = 0;
+  #skipped: string | undefined;
   /** The times below are read from it, so that a stall of the daemon or the machine is not blamed on the server. */
   readonly #stopwatch: StopwatchWithoutStalls;
   /** When each request that restic repeats has first failed. */
@@ -95,7 +98,12 @@ export class ResticRun {
     this.#cancelTimer();
     signal.removeEventListener('abort', abort);
     if (this.#stop && 'error' in this.#stop) throw this.#stop.error;
-    return { ...end, output: this.#output, ...(this.#stop?.gaveUp && { gaveUp: this.#stop.gaveUp }) };
+    return {
+      ...end,
+      output: this.#output,
+      skipped: this.#skipped,
+      ...(this.#stop?.gaveUp && { gaveUp: this.#stop.gaveUp }),
+    };
   }
 
   async #writeInput(): Promise<void> {
@@ -129,6 +137,7 @@ export class ResticRun {
       });
     eachLine(stderr, (line) => {
       onErrorLine?.(line);
+      if (isSkippedFile(line)) this.#skipped ??= line;
       if (isHopeless(line) || this.#failsTooLong(retriedRequestIn(line)))
         this.#interrupt({ gaveUp: 'errors' });
     });

@@ -65,28 +65,22 @@ function lossOf({ id, isMissing, lacksImages }: VolumeBackup): Pick<ManagersBack
   };
 }
 
-/** Returns the checks, with the backups that are missing as part of the damage. */
 export function repositoryViews(view: StoreView): CheckedRepositoryView[] {
-  return (view.cluster?.repositoryChecks ?? []).map((check) => {
-    const damage = [check.damage, lossesText(view, check.repository)].filter(Boolean).join('. Also, ');
-    return repositoryView({ ...check, ...(damage && { damage }) });
-  });
+  return (view.cluster?.repositoryChecks ?? []).map((check) =>
+    repositoryView(check, lossesText(view, check.repository)),
+  );
 }
 
-export function repositoryView({
-  repository,
-  atMs,
-  allReadAtMs,
-  isRequested = false,
-  damage,
-  error,
-}: RepositoryCheck): CheckedRepositoryView {
+/** `losses` names the backups that are missing. They count as damage. */
+export function repositoryView(check: RepositoryCheck, losses: string | undefined): CheckedRepositoryView {
+  const { repository, atMs, allReadAtMs, isRequested = false, error } = check;
+  const damage = [check.damage, losses].filter(Boolean).join('. Also, ');
   return {
     Repository: repository,
     ...(atMs !== undefined && { CheckedAt: timestamp(atMs) }),
     ...(allReadAtMs !== undefined && { AllReadAt: timestamp(allReadAtMs) }),
     Requested: isRequested,
-    ...(damage !== undefined && { Damage: damage }),
+    ...(damage !== '' && { Damage: damage }),
     ...(error !== undefined && { Error: error }),
   };
 }

@@ -3,6 +3,7 @@ import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { isAt } from '#proto/types/volumes/parts.ts';
+import { lostBefore, withMissingCounted } from '#proto/types/volumes/series.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { settingsOfVolume } from './operations/operation.ts';
@@ -54,7 +55,11 @@ export function correctedBackup(
   stored: readonly StoredBackup[],
   access: RepositoryAccess,
 ): VolumeBackup {
-  const { isMissing: _missing, lacksImages: _images, ...backup } = recorded.backup;
+  const {
+    isMissing: _missing,
+    lacksImages: _images,
+    ...backup
+  } = withMissingCounted(recorded.backup, stored);
   const isWhole = ({ imagesId }: StoredBackup): boolean =>
     imagesId === undefined || stored.some(({ id }) => id === imagesId);
   const found = stored.find(({ id }) => id === backup.id);
@@ -75,12 +80,21 @@ function succeeds(stored: StoredBackup, { volume, backup }: RecordedBackup): boo
 
 /** Names the recorded backups that a repository has lost; undefined if it has all. */
 export function lossesText(view: StoreView, location: string): string | undefined {
-  const lost = recordedBackups(view).flatMap(({ volume, backup, repository }) => {
-    if (repository !== location || !(backup.isMissing || backup.lacksImages)) return [];
+  return lossesTextOf(recordedBackups(view).filter(({ repository }) => repository === location));
+}
+
+export function lossesTextOf(
+  recorded: readonly Pick<RecordedBackup, 'volume' | 'backup'>[],
+): string | undefined {
+  const lost = recorded.flatMap(({ volume, backup }) => {
     const owner = volume ? `volume ${volume.id}` : 'the managers';
-    return `${backup.lacksImages ? 'the images of ' : ''}backup ${backup.id} of ${owner}`;
+    const ofLast = `${backup.lacksImages ? 'the images of ' : ''}backup ${backup.id} of ${owner}`;
+    return [
+      ...(backup.isMissing || backup.lacksImages ? [ofLast] : []),
+      ...(lostBefore(backup) > 0 ? [`${lostBefore(backup)} of the older backups of ${owner}`] : []),
+    ];
   });
   if (lost.length === 0) return undefined;
   const more = lost.length > NAMED_MAX ? ` and ${lost.length - NAMED_MAX} more` : '';
-  return `it no longer has ${lost.slice(0, NAMED_MAX).join(', ')}${more}. "shoal status" names the commands that write new backups`;
+  return `it no longer has ${lost.slice(0, NAMED_MAX).join(', ')}${more}. "shoal status" says what to do`;
 }

@@ -4,6 +4,7 @@ import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { ManagersBackup } from '#proto/types/volumes/backup-state.ts';
 import { isAt } from '#proto/types/volumes/parts.ts';
 import { isSwarmsPassword, repositoryOfManagers } from '#proto/types/volumes/repository.ts';
+import { recordAfter } from '#proto/types/volumes/series.ts';
 import { backupDueAtMs, withBackupState } from '../../control/backup-state.ts';
 import { type DutyModules, runDuty } from '../../leader/duty.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
@@ -139,7 +140,7 @@ async function record({ store }: BackupKeeperModules, outcome: Outcome): Promise
   await retryOutOfSequence(async () => {
     const { cluster } = store.view();
     if (cluster === undefined) return;
-    const last = cluster.backup?.last;
-    await store.update(withBackupState(cluster, { backup: { ...(last && { last }), ...outcome } }));
+    const last = outcome.last ? recordAfter(cluster.backup?.last, outcome.last) : cluster.backup?.last;
+    await store.update(withBackupState(cluster, { backup: { ...outcome, ...(last && { last }) } }));
   });
 }

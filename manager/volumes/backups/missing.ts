@@ -41,8 +41,8 @@ async function findCorrections(
   signal: AbortSignal,
 ): Promise<Correction[]> {
   const earlier = new Set(recordedBackups(store.view()).map(({ backup }) => backup.id));
-  // Without `hasBackups`, a repository that has vanished is listed as empty.
-  const stored = await repositories.list({ ...access, hasBackups: false }, signal);
+  // A repository that is not found may only be unmounted. With `hasBackups` that is an error, and no empty list.
+  const stored = await repositories.list({ ...access, hasBackups: true }, signal);
   return recordedBackups(store.view())
     .filter(({ repository, backup }) => repository === access.repository && earlier.has(backup.id))
     .map((recorded) => ({ ...recorded, corrected: correctedBackup(recorded, stored, access) }))

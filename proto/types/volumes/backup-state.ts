@@ -12,6 +12,24 @@ export interface VolumeBackup {
   readonly isMissing?: boolean;
   /** The last check found the managers' state, but not its images. */
   readonly lacksImages?: boolean;
+  /** Absent before release 0.7.0, and if the repository could not be listed. */
+  readonly series?: BackupSeries;
+}
+
+/** The other backups of a series when one was written. series.ts has the rules. */
+export interface BackupSeries {
+  readonly key: string;
+  /** How many of them retention leaves, and how many it deletes. */
+  readonly kept: number;
+  readonly expired: number;
+  /** restic's times of the newest backup with and without this one; 0 if there is none. */
+  readonly newestAtMs: number;
+  readonly previousAtMs: number;
+  /** How many of the kept ones the last check did not find. */
+  readonly missing?: number;
+  /** How many had been lost before, and the time of the backup that noticed the last of those. */
+  readonly lost?: number;
+  readonly lostAtMs?: number;
 }
 
 /** The backups of the managers' state in the swarm's repository. */

@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../base/duration.ts';
+import { DAY_MS, MINUTE_MS } from '../../base/duration.ts';
 import { refused, ShoalError } from '../../base/errors.ts';
 import { isContainerId } from '../hostnames.ts';
 import type { RepositoryAccess } from './assigned.ts';
@@ -146,6 +146,18 @@ export function chooseManagersBackup(
 
 /** Repeated attempts of a failing migration must not push out the backup from before the first. */
 const DEPLOYMENTS_KEPT_MS = 7 * DAY_MS;
+/** New backups must not push out the one from before a mistake that is noticed a day later. */
+const RECENT_MS = 2 * DAY_MS;
+/** Each listing reads all snapshots. So before this many, one of each period is enough: at most 293 are recent. */
+const RECENT_ALL_MAX = 100;
+const RECENT_PERIOD_MS = 15 * MINUTE_MS;
+
+/** Returns the ids of the backups that stay because of their age, whatever the label says. */
+function recentIdsOf(series: readonly StoredBackup[], nowMs: number): Set<string> {
+  const recent = series.filter(({ atMs }) => atMs > nowMs - RECENT_MS);
+  const lastOfPeriods = new Map(recent.map((each) => [Math.floor(each.atMs / RECENT_PERIOD_MS), each]));
+  return new Set([...lastOfPeriods.values(), ...recent.slice(-RECENT_ALL_MAX)].map(({ id }) => id));
+}
 
 /**
  * Returns those of the `expired` backups of a series that may be deleted. The last one of each generation that a restore, reset
@@ -154,14 +166,19 @@ const DEPLOYMENTS_KEPT_MS = 7 * DAY_MS;
 export function deletableOf(
   series: readonly StoredBackup[],
   expired: readonly StoredBackup[],
+  nowMs: number,
 ): StoredBackup[] {
+  const recent = recentIdsOf(series, nowMs);
   const lastOf = new Map(series.map((backup) => [backup.volume?.generation ?? 0, backup]));
   const isKept = ({ id, volume }: StoredBackup): boolean =>
     volume !== undefined &&
     lastOf.get(volume.generation)?.id === id &&
     !lastOf.get(volume.generation + 1)?.isMoved;
   const keptFromMs = (series.at(-1)?.atMs ?? 0) - DEPLOYMENTS_KEPT_MS;
-  return expired.filter((backup) => !isKept(backup) && !(backup.isForDeployment && backup.atMs > keptFromMs));
+  return expired.filter(
+    (backup) =>
+      !recent.has(backup.id) && !isKept(backup) && !(backup.isForDeployment && backup.atMs > keptFromMs),
+  );
 }
 
 /** `id` may be a prefix, or restic's long id. */

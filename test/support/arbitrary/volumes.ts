@@ -1,5 +1,10 @@
 import type * as assigned from '#proto/types/volumes/assigned.ts';
-import type { BackupFailure, ManagersBackup, RepositoryCheck } from '#proto/types/volumes/backup-state.ts';
+import type {
+  BackupFailure,
+  BackupSeries,
+  ManagersBackup,
+  RepositoryCheck,
+} from '#proto/types/volumes/backup-state.ts';
 import type { FirstStart } from '#proto/types/volumes/first-start.ts';
 import type { Course } from '#proto/types/volumes/steps.ts';
 import { COURSES } from '#proto/types/volumes/steps.ts';
@@ -18,9 +23,13 @@ const nodeId = anyId<'node'>();
 const kind = fc.constantFrom('move', 'backup', 'standby', 'failover', 'restore', 'reset', 'remove');
 const step = fc.constantFrom('copy', 'stop', 'finish', 'upload');
 const stamp = object<types.VolumeStamp>({ uid: text, generation: count }, {});
+const series = object<BackupSeries>(
+  { key: text, kept: uint32, expired: uint32, newestAtMs: count, previousAtMs: count },
+  { missing: uint32, lost: uint32, lostAtMs: count },
+);
 const backup = object<types.VolumeBackup>(
   { id: text, atMs: count, sizeBytes: count },
-  { repository: text, warning: text, isMissing: flag, lacksImages: flag },
+  { repository: text, warning: text, isMissing: flag, lacksImages: flag, series },
 );
 const users = shortList(
   object<types.VolumeUser>(

@@ -1,5 +1,6 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { recordAfter } from '#proto/types/volumes/series.ts';
 import { nextStepOf } from '#proto/types/volumes/steps.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../../store/changes.ts';
@@ -127,10 +128,13 @@ function continued(operation: VolumeOperation, nowMs: number): VolumeOperation {
 /** Returns the row after the last step. */
 function completed({ view, nowMs }: Pass, volume: Operating): VolumeRow {
   const { operation } = volume;
-  const lastBackup = operation.status?.backup;
+  const written = operation.status?.backup;
   switch (operation.kind) {
     case 'backup':
-      return succeeded({ ...volume, ...(lastBackup && { lastBackup }) }, nowMs);
+      return succeeded(
+        { ...volume, ...(written && { lastBackup: recordAfter(volume.lastBackup, written) }) },
+        nowMs,
+      );
     case 'standby':
       return succeeded({ ...volume, standby: operation.standby }, nowMs);
     case 'remove':

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { configuredMountPoints } from '#agent/core/linux/files/configured-mounts.ts';
 import { detailOf, failureKindOf, isHopeless, retriedRequestIn } from '#agent/volumes/backup/failures.ts';
-import { parseBackupLine, parseFault, parseSnapshots } from '#agent/volumes/backup/output.ts';
+import { backupsIn, parseBackupLine, parseClaim, parseSnapshots } from '#agent/volumes/backup/output.ts';
 import fc from '#test/support/fast-check.ts';
 
 const REFUSED = 'Head "http://ann:***@127.0.0.1:1/config": dial tcp 127.0.0.1:1: connect: connection refused';
@@ -33,6 +33,25 @@ test('errors of restic 0.14 and 0.18: only a repository that answers counts as m
   for (const [kind, stderr] of cases) t.is(failureKindOf(stderr), kind, stderr);
 });
 
+test('errors: an exit code of restic 0.17 and later counts before any words', (t) => {
+  t.deepEqual(
+    [10, 11, 12].map((code) => failureKindOf(REFUSED, code)),
+    ['missing', 'locked', 'password'],
+  );
+});
+
+test('errors: the words in addresses and file names decide nothing', (t) => {
+  for (const cause of [
+    'Put "https://a.r2.cloudflarestorage.com/fullstack-signature/7a": dial tcp: connection reset by peer',
+    'Put https://storage.example/forbidden-full/7a: dial tcp: lookup signature.example: no such host',
+    'client.PutObject: Please reduce your request rate.',
+  ]) {
+    const line = `Save(<data/7a>) returned error, retrying after 1s: ${cause}`;
+    t.deepEqual([failureKindOf(line), isHopeless(line)], ['unreachable', false], cause);
+  }
+  t.is(failureKindOf('tree 4f6f: file "timeout" blob b313 not found in index'), 'damaged');
+});
+
 test('detail: has no credentials and no repetitions', (t) => {
   const retries = ['1s', '2.5s'].map((delay) => `Stat returned error, retrying after ${delay}: ${REFUSED}`);
   t.is(detailOf(retries.join('\n')), `Stat: ${REFUSED.replace('ann:***@', '')}`);
@@ -50,7 +69,7 @@ test('retries: are given up at once only if the server refuses the request, howe
   ]);
 });
 
-test('faults of a check: are told apart in the words of restic 0.14 and 0.18', (t) => {
+test('claims of a check: are told apart in the words of restic 0.14 and 0.18', (t) => {
   const pack = '7a'.repeat(32);
   const lines = [
     `pack ${pack}: does not exist`,
@@ -59,10 +78,12 @@ test('faults of a check: are told apart in the words of restic 0.14 and 0.18', (
     `pack ${pack} contains 2 errors: [blob b3d6: ciphertext verification failed]`,
     '  tree 4f6f: file "f1" blob b313 not found in index',
     `pack ${pack}: not referenced in any index`,
+    'error: error loading index 4f6f: load <index/4f6f>: invalid data returned',
+    'error: error loading index 4f6f: unexpected EOF',
   ];
   t.deepEqual(
-    lines.map((line) => parseFault(line)?.kind),
-    ['lost', 'lost', 'rotten', 'rotten', 'incomplete', undefined],
+    lines.map((line) => parseClaim(line)?.kind),
+    ['absent', 'resized', 'suspect', 'suspect', 'incomplete', undefined, 'broken-index', undefined],
   );
 });
 
@@ -81,7 +102,7 @@ test('snapshots: are sorted by time across zones, without those of other program
     { id: 'c'.repeat(64), time: '2026-01-01T12:00:00Z' },
   ];
   t.deepEqual(
-    parseSnapshots(JSON.stringify(snapshots)).map(({ id }) => id),
+    backupsIn(parseSnapshots(JSON.stringify(snapshots))).map(({ id }) => id),
     ['bbbbbbbb', 'aaaaaaaa'],
   );
 });
@@ -89,7 +110,7 @@ test('snapshots: are sorted by time across zones, without those of other program
 test('any JSON: is no backup and no summary', async (t) => {
   await fc.assert(
     fc.property(fc.json(), (text) => {
-      t.deepEqual(parseSnapshots(`[${text}]`), []);
+      t.deepEqual(backupsIn(parseSnapshots(`[${text}]`)), []);
       t.is(parseBackupLine(text), undefined);
     }),
   );
@@ -111,5 +132,5 @@ test('a restore from a damaged repository names the cause, not its consequences'
   const cause = 'ignoring error for /a: ciphertext verification failed';
   const stderr = [cause, ...consequences, 'Fatal: There were 4 errors'].join('\n');
   t.deepEqual([failureKindOf(stderr), detailOf(stderr)], ['damaged', `${cause}; There were 4 errors`]);
-  t.is(failureKindOf(consequences.join('\n')), 'damaged');
+  t.is(failureKindOf(consequences.join('\n')), 'other');
 });

@@ -55,7 +55,7 @@ test('retention keeps the last backup of a generation that was replaced, but not
       ({ id: String(id), volume: { generation }, isMoved: generation === 3 }) as StoredBackup,
   );
   t.deepEqual(
-    deletableOf(series, series.slice(0, -1)).map(({ id }) => id),
+    deletableOf(series, series.slice(0, -1), Infinity).map(({ id }) => id),
     ['0', '2', '3'],
   );
 });
@@ -70,5 +70,5 @@ test('retention spares the backups of deployments for a week', (t) => {
   const series = [0, 2, 8].map(
     (day) => ({ id: `${day}`, atMs: day * 86_400_000, isForDeployment: true }) as StoredBackup,
   );
-  t.deepEqual(deletableOf(series, series.slice(0, -1)), [series[0]]);
+  t.deepEqual(deletableOf(series, series.slice(0, -1), Infinity), [series[0]]);
 });

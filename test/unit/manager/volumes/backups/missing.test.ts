@@ -8,6 +8,7 @@ import { markMissingBackups } from '#manager/volumes/backups/missing.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import { countSeries } from '#proto/types/volumes/series.ts';
 import type { Volume, VolumeBackup } from '#proto/types/volumes/volume.ts';
 import { openTestStoreWith, type TestStore } from '#test/support/local-log.ts';
 import { operationOn, STAMP, volumeOn } from '#test/support/volume-rows.ts';
@@ -66,6 +67,14 @@ test('missing backups: are problems and promised nowhere, until they are back', 
   t.is(managersBackupView(view.cluster)?.LastID, undefined);
   t.regex(lossesText(view, '/r') ?? '', /backup m1 of the managers, backup v1 of volume data/);
   t.deepEqual(await check(opened, [IMAGES, STATE, DATA]), []);
+});
+
+test('missing backups: an older one counts, too', async (t) => {
+  const series = countSeries(NEWER, [DATA, NEWER], []);
+  await using opened = await open({ lastBackup: { ...recorded('v2'), series } });
+  t.deepEqual(await check(opened, [IMAGES, STATE, NEWER]), ['volume data: older backups are missing']);
+  t.regex(lossesText(opened.store.view(), '/r') ?? '', /1 of the older backups of volume data/);
+  t.deepEqual(await check(opened, [IMAGES, STATE, DATA, NEWER]), []);
 });
 
 test('missing backups: the images of the managers count', async (t) => {

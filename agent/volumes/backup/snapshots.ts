@@ -1,0 +1,60 @@
+import type { StoredBackup } from '#proto/types/volumes/backups.ts';
+import { hasFailed, ResticError } from './failures.ts';
+import { backupsIn, parseSnapshot, parseSnapshots } from './output.ts';
+import type { Call, Credentials, Restic } from './restic.ts';
+
+type Reading = Pick<Call, 'patience' | 'signal'>;
+type Reader = Pick<Restic, 'call'>;
+
+/** Each takes a run of restic. */
+const SKIPPED_MAX = 20;
+
+/**
+ * Returns the backups of all clusters, the oldest first. `restic snapshots` skips what it cannot download, even the whole list,
+ * and still exits with 0. So after any error output, the result is compared with the repository's files.
+ */
+export async function listBackups(
+  access: Credentials,
+  restic: Reader,
+  how: Reading,
+): Promise<StoredBackup[]> {
+  let errorLines = 0;
+  const onErrorLine = (): void => {
+    errorLines += 1;
+  };
+  const listed = parseSnapshots(
+    await read(access, restic, { ...how, args: ['snapshots', '--json'], onErrorLine }),
+  );
+  if (errorLines === 0) return backupsIn(listed);
+  const known = new Set(listed.map(({ id }) => id));
+  const skipped = (await snapshotIds(access, restic, how)).filter((id) => !known.has(id));
+  if (skipped.length > SKIPPED_MAX)
+    throw new ResticError('unreachable', access.repository, `${skipped.length} backups could not be read`);
+  for (const id of skipped) listed.push(...(await readSkipped(access, restic, id, how)));
+  return backupsIn(listed);
+}
+
+/** Returns nothing for a snapshot that is deleted by now, or has wrong contents: it must not hide all others. */
+async function readSkipped(
+  access: Credentials,
+  restic: Reader,
+  id: string,
+  how: Reading,
+): Promise<ReturnType<typeof parseSnapshots>> {
+  try {
+    return [parseSnapshot(id, await read(access, restic, { ...how, args: ['cat', 'snapshot', id] }))];
+  } catch (error) {
+    if (hasFailed(error, 'damaged') || !(await snapshotIds(access, restic, how)).includes(id)) return [];
+    throw error;
+  }
+}
+
+async function snapshotIds(access: Credentials, restic: Reader, how: Reading): Promise<string[]> {
+  return (
+    (await read(access, restic, { ...how, args: ['list', 'snapshots'] })).match(/^[0-9a-f]{64}$/gm) ?? []
+  );
+}
+
+async function read(access: Credentials, restic: Reader, call: Call): Promise<string> {
+  return Buffer.concat(await restic.call(access, { ...call, isReadOnly: true })).toString();
+}
