@@ -28,9 +28,9 @@ export interface FailureCostView {
   readonly VolumesUnavailable: readonly string[];
   /** Those that would continue from a standby copy or a backup, or empty. */
   readonly VolumesReplaced: readonly string[];
-  /** The services whose routes would have no task or no ingress node. Services that they need are not considered. */
+  /** The services whose routes would have no ingress node, no task, or no task of a service that they depend on. */
   readonly RoutesDown: readonly string[];
-  /** Those whose routes would have no task until a successor runs. */
+  /** Those whose routes would lack such a task until a successor runs. */
   readonly RoutesInterrupted: readonly string[];
 }
 

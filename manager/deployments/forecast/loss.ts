@@ -4,10 +4,13 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { NodeLoad } from '#scheduler/node-load.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
+import { isStep } from '../../orchestrator/roles.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
+import { withPrerequisites } from '../../orchestrator/steps.ts';
 import type { StoreView } from '../../store/view.ts';
 
 interface Overfull {
@@ -47,10 +50,15 @@ export function lossOf(
   const routed = [...before.services.all()].filter(
     (service) => routesOf(service.spec).length > 0 && isServed(before, service, []),
   );
-  const { down = [], interrupted = [] } = Object.groupBy(
-    routed.filter((service) => !isServed(before, service, lost)),
-    (service) => (isServed(after, service, lost) ? 'interrupted' : 'down'),
-  );
+  const { down = [], interrupted = [] } = Object.groupBy(routed, (service) => {
+    // A step has ended, and a service that is down already is no effect of the failure.
+    const needed = [...withPrerequisites(before, [service])].filter(
+      (each) => each === service || (!isStep(each) && !isJob(each.spec.mode) && isServed(before, each, [])),
+    );
+    const worksIn = (view: StoreView): boolean => needed.every((each) => isServed(view, each, lost));
+    if (worksIn(before)) return 'served';
+    return worksIn(after) ? 'interrupted' : 'down';
+  });
   return {
     VolumesUnavailable: waiting.map(({ id }) => id).sort(),
     VolumesReplaced: replaced.map(({ id }) => id).sort(),

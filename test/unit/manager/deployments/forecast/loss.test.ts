@@ -25,3 +25,27 @@ test('loss: names the node that would lack memory, the data that waits, and the 
     RoutesInterrupted: ['web'],
   });
 });
+
+test('loss: a route is down with a service that it needs, also through another', (t) => {
+  const cluster = new MeasuredCluster();
+  cluster.database();
+  const task = { container: { image: 'web:1' }, placement: { constraints: ['node.hostname==b'] } };
+  cluster.service('cache', {
+    task: { container: { image: 'cache:1' }, placement: { constraints: ['node.hostname!=b'] } },
+  });
+  cluster.service('api', { task, labels: { 'shoal.depends-on': 'db' } });
+  for (const [name, needed] of Object.entries({ shop: 'api', blog: 'cache' }))
+    cluster.service(name, {
+      task,
+      labels: { 'shoal.http.host': `${name}.test`, 'shoal.depends-on': needed },
+    });
+  cluster.advance(MINUTE_MS);
+  const before = cluster.view;
+  const costOf = (node: string) => {
+    cluster.lose(node);
+    cluster.advance(MINUTE_MS);
+    return lossOf(before, cluster.view, [node as NodeId]);
+  };
+  t.like(costOf('c'), { RoutesDown: [], RoutesInterrupted: ['blog'] });
+  t.like(costOf('a'), { RoutesDown: ['shop'], RoutesInterrupted: [] });
+});
