@@ -1,22 +1,21 @@
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
-import { refused } from '#proto/base/errors.ts';
+import type { DrainState } from '#proto/api/fleet.ts';
 import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
+import { DRAIN_LABELS } from '#proto/types/settings/table.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import { awaitLeftDns } from './dns/departure.ts';
+import { followDrain, volumesOn } from './drain.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addServerCommands } from './fleet/commands.ts';
 import { addList, type ListOpts, printList } from './list.ts';
 import { addNodeLoad } from './load/chart.ts';
 import { availabilityOption } from './option-values.ts';
 import { printJson } from './output.ts';
-import { followDeparture } from './progress/departure.ts';
-import { followSteps } from './progress/steps.ts';
+import { unlessNotFound } from './progress/retry.ts';
 import { printTasks } from './tasks.ts';
-import { followDrain, volumesOn } from './volume/drain.ts';
-import { tiedServiceLines } from './volume/host-folders.ts';
 
 /** `shoal node …`. */
 export function nodeCommand(): Command {
@@ -112,19 +111,14 @@ async function updateAndFollow(
   command: Command,
 ): Promise<void> {
   const client = clientFor(command);
-  const id = opts.availability === 'drain' ? (await find(client, name)).ID : undefined;
-  const volumes = id && !opts.detach ? await volumesOn(client, id) : [];
-  const tied = id ? await tiedServiceLines(client, id, name) : [];
+  const id = opts.availability === 'drain' && !opts.detach ? (await find(client, name)).ID : undefined;
+  const volumes = id ? await volumesOn(client, id) : [];
   await update(client, name, opts);
   console.log(name);
-  for (const line of tied) console.error(`Warning: ${line}`);
-  if (id && !opts.detach) await followSteps(client, id);
-  if (volumes.length > 0) await followDrain(client, volumes);
-  if (id && !opts.detach && tied.length === 0) await followDeparture(client, id, name);
-  const names = id && !opts.detach ? await awaitLeftDns(client, id) : [];
+  if (id === undefined) return;
+  await followDrain(client, { id, name, volumes });
+  const names = await awaitLeftDns(client, id);
   if (names.length > 0) console.error(`Warning: the address of ${name} stays in DNS for ${names.join(', ')}`);
-  if (tied.length > 0 && !opts.detach)
-    throw refused(`${name} is drained, but bind mounts keep services there`);
 }
 
 interface UpdateOpts {
@@ -136,7 +130,11 @@ interface UpdateOpts {
 
 async function update(client: EngineClient, name: string, opts: UpdateOpts): Promise<void> {
   const node = await find(client, name);
-  const labels = { ...node.Spec.Labels, ...parseKeyValues(opts.labelAdd) };
+  const labels: Record<string, string> = {
+    ...node.Spec.Labels,
+    ...(opts.availability === 'drain' && DRAIN_LABELS),
+    ...parseKeyValues(opts.labelAdd),
+  };
   for (const key of opts.labelRm) delete labels[key];
   const body = {
     ...node.Spec,
@@ -168,9 +166,10 @@ async function listNodes(opts: ListOpts, command: Command): Promise<void> {
   nodes.sort((a, b) =>
     (a.Description.Hostname ?? '').localeCompare(b.Description.Hostname ?? '', 'en', { numeric: true }),
   );
+  const drains = opts.quiet ? undefined : await drainsOf(client, nodes);
   printList(opts, nodes, {
     headings: ['ID', 'HOSTNAME', 'STATUS', 'AVAILABILITY', 'MANAGER STATUS', 'ENGINE VERSION'],
-    row: (node) => rowOf(node, self),
+    row: (node) => rowOf(node, self, drains?.get(node.ID)),
     key: ({ ID }) => ID,
   });
   if (opts.quiet) return;
@@ -179,17 +178,32 @@ async function listNodes(opts: ListOpts, command: Command): Promise<void> {
       console.error(`WARNING: ${node.Description.Hostname} has ${conditionText(condition)}`);
 }
 
+/** A node may have been removed meanwhile, and during an upgrade the manager may not know the route. */
+async function drainsOf(
+  client: EngineClient,
+  nodes: readonly NodeJson[],
+): Promise<Map<string, DrainState | undefined>> {
+  const drains = new Map<string, DrainState | undefined>();
+  for (const { ID: id } of nodes.filter(({ Spec }) => Spec.Availability === 'drain'))
+    drains.set(id, (await unlessNotFound(callApi(client, 'GET /shoal/nodes/{id}/drain', { id })))?.State);
+  return drains;
+}
+
 function conditionsOf({ Description, Status }: NodeJson): readonly NodeCondition[] {
   return conditionsIn(Description.Engine.Labels, Status.State);
 }
 
-function rowOf({ ID, Description, Status, Spec, ManagerStatus }: NodeJson, self: string): string[] {
+function rowOf(
+  { ID, Description, Status, Spec, ManagerStatus }: NodeJson,
+  self: string,
+  drain: DrainState | undefined,
+): string[] {
   const manager = ManagerStatus?.Leader ? 'Leader' : capitalized(ManagerStatus?.Reachability ?? '');
   return [
     ID === self ? `${ID} *` : ID,
     Description.Hostname ?? '',
     capitalized(Status.State),
-    capitalized(Spec.Availability),
+    capitalized(drain ?? Spec.Availability),
     manager,
     Description.Engine.EngineVersion ?? '',
   ];

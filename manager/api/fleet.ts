@@ -1,4 +1,4 @@
-import type { RebootJson, RebootPlanView, RebootsView, WireguardView } from '#proto/api/fleet.ts';
+import type { DrainView, RebootJson, RebootPlanView, RebootsView, WireguardView } from '#proto/api/fleet.ts';
 import { implement } from '#proto/api/routes.ts';
 import {
   booleanField,
@@ -15,6 +15,8 @@ import { emptyReply, json } from '#proto/http/types.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
 import { findNode } from '../control/lookup.ts';
+import { countedUsage } from '../leader/usage-counters.ts';
+import { drainStateOf, remaindersOf } from '../orchestrator/nodes/drain.ts';
 import { type Rebooting, rebootQueue, whyRebootWaits } from '../orchestrator/nodes/reboot.ts';
 import { partition, servicesOn } from '../orchestrator/nodes/reboot-waits.ts';
 import { isSwitching, whyNotReady } from '../orchestrator/nodes/wireguard.ts';
@@ -47,7 +49,7 @@ const rebootBody = objectField<RebootRequest, RebootJson>({
   dryRun: ['DryRun', booleanField],
 });
 
-/** Returns the routes for WireGuard, and for reboots and the activation of nodes. */
+/** Returns the routes for WireGuard, and for reboots, drains and the activation of nodes. */
 export function fleetRoutes({ reads, writes }: Handlers, clock: Pick<Clock, 'wallMs'>): Route[] {
   const enable = writes(async ({ control }, request) => {
     await control.cluster.enableWireguard(decodeBody(wireguardBody, await request.json<unknown>()).port);
@@ -69,8 +71,12 @@ export function fleetRoutes({ reads, writes }: Handlers, clock: Pick<Clock, 'wal
     await control.nodes.activate(decodeBody(nodesBody, await request.json<unknown>()).nodes ?? []);
     return emptyReply();
   });
+  const drain = reads(async (view, { ref }) =>
+    json(await drainView(view, findNode(view, ref), clock.wallMs())),
+  );
   return [
     implement('POST /shoal/nodes/activate', activate),
+    implement('GET /shoal/nodes/{id}/drain', drain),
     implement(
       'GET /shoal/wireguard',
       reads((view) => json(wireguardView(view))),
@@ -90,6 +96,13 @@ export function fleetRoutes({ reads, writes }: Handlers, clock: Pick<Clock, 'wal
       writes(({ control }) => control.nodes.cancelReboots().then(() => emptyReply())),
     ),
   ];
+}
+
+async function drainView(view: StoreView, node: Node, nowMs: number): Promise<DrainView> {
+  const State = drainStateOf(view, node);
+  const Remainders =
+    State === 'draining' ? remaindersOf(view, node, { nowMs, usage: await countedUsage(view) }) : [];
+  return { ...(State && { State }), Remainders };
 }
 
 function wireguardView(view: StoreView): WireguardView {

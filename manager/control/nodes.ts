@@ -4,6 +4,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { NodeReboot } from '#proto/types/reboot.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
+import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { NodeSpec } from '#proto/types/specs.ts';
 import type { Consensus, Member, Membership } from '../consensus/consensus.ts';
 import { withReboots } from '../orchestrator/nodes/reboot.ts';
@@ -48,7 +49,7 @@ export class Nodes {
         changes: nodes.map(({ id, spec }) => ({
           kind: 'setNodeSpec',
           nodeId: id,
-          spec: { ...spec, availability: 'active' },
+          spec: withoutEndedDrain(spec, { ...spec, availability: 'active' }),
         })),
       });
     });
@@ -88,7 +89,7 @@ export class Nodes {
     if (node.spec.role === 'manager' && spec.role === 'worker') await this.#checkDemotion(node);
     await store.update({
       expects: [{ table: 'node', id: nodeId, version: node.version }],
-      changes: [{ kind: 'setNodeSpec', nodeId, spec }],
+      changes: [{ kind: 'setNodeSpec', nodeId, spec: withoutEndedDrain(node.spec, spec) }],
     });
   }
 
@@ -182,4 +183,11 @@ function titleOf(node: Node): string {
 
 function wantedManagers(view: StoreView): Node[] {
   return [...view.nodes.managers.all()].filter(({ spec }) => spec.role === 'manager');
+}
+
+/** The label that tells how a node is drained ends with the drain, also if a Docker client ends it. */
+function withoutEndedDrain(before: NodeSpec, after: NodeSpec): NodeSpec {
+  const { [NODE_SETTINGS.keepsTasks.label]: value, ...labels } = after.labels ?? {};
+  const hasEnded = before.availability === 'drain' && after.availability !== 'drain';
+  return hasEnded && value !== undefined ? { ...after, labels } : after;
 }

@@ -15,6 +15,7 @@ import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { awaitsRoutes } from '../orchestrator/rollout/routes.ts';
 import { isGone } from '../orchestrator/slots.ts';
 import { stackOf } from '../orchestrator/stacks.ts';
+import { otherMembersVolumesOf } from '../orchestrator/volumes/members.ts';
 import { awaitsRelocation } from '../orchestrator/volumes/operations/automatic.ts';
 import { awaitsStop } from '../orchestrator/volumes/operations/stop.ts';
 import type { TableName } from '../store/changes.ts';
@@ -63,6 +64,8 @@ export class PendingWork {
   readonly #displaced = new Map<string, readonly ServiceId[]>();
   /** Nodes on which a backup has ended, so that another may begin. */
   readonly #nodesAfterBackup = new Set<NodeId>();
+  /** Volumes whose backup has left a step, so that the backup of another member may begin. */
+  readonly #backedUp = new Set<string>();
   /** Services that wait for applied versions: to release tasks, or to confirm routes. */
   readonly #stopping = new Set<ServiceId>();
   readonly #changedNodes = new Set<NodeId>();
@@ -124,6 +127,8 @@ export class PendingWork {
     if (this.#changedNodes.size > 0) this.#queueChangedNodes(view);
     for (const id of this.#nodesAfterBackup) this.#queue.add([], [], namesOf(view.volumes.byNode(id)));
     this.#nodesAfterBackup.clear();
+    for (const name of this.#backedUp) this.#queue.add([], [], namesOf(otherMembersVolumesOf(view, name)));
+    this.#backedUp.clear();
     if (this.#isAllChanged) {
       const { services, nodes, volumes, stacks } = wholeCluster(view);
       this.#queue.add(services, nodes, volumes);
@@ -212,6 +217,8 @@ export class PendingWork {
     this.#areDeploymentsChanged ||= row?.users.length === 0;
     if (previous?.operation?.kind === 'backup' && row?.operation?.id !== previous.operation.id)
       this.#nodesAfterBackup.add(previous.operation.nodeId);
+    if (previous?.operation?.kind === 'backup' && row?.operation?.step !== previous.operation.step)
+      this.#backedUp.add(id);
   }
 
   /**

@@ -8,6 +8,7 @@ import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
 import { servesLeavingHost } from './dependencies/joins.ts';
 import { serviceStates } from './in-scope.ts';
+import { fateWithoutPlace } from './nodes/drain-rules.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isMeantToEnd } from './rollout/done.ts';
 import { hasCanariesBeside, type ServiceState } from './service-state.ts';
@@ -18,8 +19,8 @@ import { slotOrderOf } from './volumes/writers.ts';
 /**
  * If a slot has several active tasks, shuts down the old tasks in favour of their successor. With update order start-first,
  * this happens when the successor runs. With stop-first, it happens when the successor is Ready, so that a missing image
- * does not stop the old task, or when no node is found for the successor while the old task runs. Tasks on nodes that are
- * down are shut down when their successor runs.
+ * does not stop the old task, or when no node is found for the successor while the old task runs, except in a drain. Tasks on
+ * nodes that are down are shut down when their successor runs.
  */
 export const handoverController: Controller = {
   name: 'handover',
@@ -84,6 +85,8 @@ function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Tas
   if (servesLeavingHost(state.view, task) && slotOrderOf(state, slot) === 'start-first')
     return Number.POSITIVE_INFINITY;
   if (successor.status.state === TaskState.Running) return 0;
+  const fate = fateWithoutPlace(state, task, successor);
+  if (fate !== undefined) return fate === 'stop' ? 0 : Number.POSITIVE_INFINITY;
   if (isUnplaced(successor) && freesNoPlace(state, task)) return Number.POSITIVE_INFINITY;
   if (slotOrderOf(state, slot) === 'start-first') {
     // The old task must leave an unsuitable node even if there is no other node for the successor.

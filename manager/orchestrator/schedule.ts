@@ -15,6 +15,7 @@ import { waitForHeldTasks } from './due-jobs/holds.ts';
 import { inheritedFilesPinOf } from './inherited-pins.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from './plans.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
+import { waitForNewerMembers } from './volumes/members.ts';
 import { nextGeneration } from './volumes/operations/operation.ts';
 import { pinOf } from './volumes/pins.ts';
 import { rowOf } from './volumes/records.ts';
@@ -57,7 +58,7 @@ function applyPins(
   const held: { task: Task; reason: string }[] = [];
   let heldUntilMs = Number.POSITIVE_INFINITY;
   for (const task of pending) {
-    const wait = waitForHeldTasks(view, task, nowMs);
+    const wait = waitForHeldTasks(view, task, nowMs) ?? waitForNewerMembers(view, task, nowMs);
     heldUntilMs = Math.min(heldUntilMs, wait?.untilMs ?? heldUntilMs);
     const pin =
       wait?.reason ??

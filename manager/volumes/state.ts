@@ -33,15 +33,15 @@ export function stateOf(view: StoreView, volume: Volume, nowMs: number): State {
 
 function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeData, nowMs: number): State {
   if (state === 'new' || nodeId === undefined) return { State: 'new' };
-  const waysOut = waysOutOf(view, volume);
+  const waysOut = (): string => waysOutOf(view, volume);
   const loss = lossOf(view, nodeId);
-  if (loss !== undefined) return { State: 'node down', Message: `${loss}: bring it back, or ${waysOut}` };
+  if (loss !== undefined) return { State: 'node down', Message: `${loss}: bring it back, or ${waysOut()}` };
   const failure = dataLossOf(view, nodeId);
-  if (failure !== undefined) return { State: 'missing', Message: `${failure}: repair it, or ${waysOut}` };
+  if (failure !== undefined) return { State: 'missing', Message: `${failure}: repair it, or ${waysOut()}` };
   if (state === 'found' || dataFolderOf(volume) !== undefined || isJustCommitted(volume, nowMs))
     return { State: state };
   const found = `node ${nodeNameOf(view.nodes, nodeId)} has no directory with this generation of the data`;
-  return { State: 'missing', Message: `${found}: put the directory back, or ${waysOut}` };
+  return { State: 'missing', Message: `${found}: put the directory back, or ${waysOut()}` };
 }
 
 /** Whether a move, failover or restore has ended so recently that the node may not have reported its new folder yet. */

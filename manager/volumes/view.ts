@@ -24,6 +24,7 @@ import { repositoryView } from '../api/convert/backup-replies.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
+import { witnessesOf } from '../orchestrator/volumes/members.ts';
 import { lossesTextOf } from '../orchestrator/volumes/missing-backups.ts';
 import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../orchestrator/volumes/operations/backup-schedule.ts';
@@ -122,13 +123,14 @@ function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<Vo
   const { nodeId, stamp } = data;
   const notLoaded = whyNotLoaded(view, volume);
   const recovery = recoveryOf(view, volume);
+  const isRebuilt = recovery?.verb === 'restore' && witnessesOf(view, volume).length > 0;
   const sizeBytes = dataFolderOf(volume)?.sizeBytes;
   return {
     ...(nodeId && { Node: nodeNameOf(view.nodes, nodeId), NodeID: nodeId }),
     Generation: stamp.generation,
     ...(notLoaded && { NotLoaded: notLoaded }),
     ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
-    ...(recovery && { Recovery: recovery.verb }),
+    ...(recovery && !isRebuilt && { Recovery: recovery.verb }),
     BackupMode: backupModeOf(settingLabelsOf(view, volume)),
     OnNodeLoss: nodeLossPolicyOf(view, volume).action,
   };

@@ -66,9 +66,31 @@ export interface NodeImagesView {
   readonly OnlyHere: readonly string[];
 }
 
+/** `drained`: no task, no data of a followed volume and no bind mount of a service is left on the node. */
+export type DrainState = 'draining' | 'drained';
+
+/** The response of GET /shoal/nodes/{id}/drain. */
+export interface DrainView {
+  /** Absent unless the node's availability is `drain`. */
+  readonly State?: DrainState;
+  /** What the caller may see of the things that are still there. */
+  readonly Remainders: readonly RemainderView[];
+}
+
+export interface RemainderView {
+  readonly Kind: 'task' | 'volume' | 'bind-mount';
+  /** The name of the volume, or else of the service. */
+  readonly Name: string;
+  readonly Reason: string;
+  /** It cannot leave, or its last attempt has failed. */
+  readonly Blocked: boolean;
+}
+
 export const FLEET_ROUTES = {
   /** Makes nodes active in one transaction, so that waiting tasks spread over all of them. */
   'POST /shoal/nodes/activate': operation<{ body: { Nodes?: readonly string[] } }>('administer'),
+  /** Returns whether a node is drained, and what has yet to leave it. */
+  'GET /shoal/nodes/{id}/drain': operation<{ reply: DrainView }>('view'),
   /** Returns the images that the cluster would lose with a node. */
   'GET /shoal/nodes/{id}/images': operation<{ reply: NodeImagesView }>('administer'),
   /** Returns the state of WireGuard between the nodes. */

@@ -3,6 +3,7 @@ import type { DeploymentStage } from '../types/deployment.ts';
 import type { FoundLine } from '../types/log-search.ts';
 import type { ProblemKind, ProblemLevel, ProblemSubject } from '../types/problem.ts';
 import type { ExportSignal } from '../types/settings/export.ts';
+import type { DrainState } from './fleet.ts';
 import type { ClusterDisks } from './node.ts';
 import { operation } from './operation.ts';
 
@@ -95,6 +96,8 @@ export interface NodeStatusView {
   readonly Role: 'leader' | 'manager' | 'worker';
   readonly State: string;
   readonly Availability: string;
+  /** Present if the availability is `drain`. */
+  readonly Drain?: DrainState;
   /** `needed`: its system asks for a reboot. `running`: "shoal node reboot" has taken it out. */
   readonly Reboot?: 'needed' | 'running';
 }

@@ -49,8 +49,16 @@ export interface RestorePlan {
   readonly Volumes: readonly PlannedRestore[];
   /** The jobs whose run the restored data lacks. They run with the next deployment. Absent if there is none. */
   readonly DueJobs?: readonly string[];
+  /** What stops the restore unless it is accepted. Absent if there is none. */
+  readonly Dangers?: readonly RestoreDanger[];
   /** What stays as it is, or may not fit together. */
   readonly Warnings: readonly string[];
+}
+
+export interface RestoreDanger {
+  /** Such as `lone-member:shop_etcd-2`. */
+  readonly Accept: string;
+  readonly Message: string;
 }
 
 /** A state of a stack's volumes that a restore can bring back. */
@@ -71,6 +79,7 @@ export const RESTORE_ROUTES = {
   'POST /shoal/restores/plan': operation<{ body: RestoreWish; reply: RestorePlan }>('deploy'),
   /** Begins to restore exactly these volumes in one operation. No task starts with only some of them. */
   'POST /shoal/restores': operation<{
+    query: { accept?: string };
     body: { readonly Volumes: readonly RestoreSource[]; readonly Node?: string };
     reply: StartedView;
   }>('deploy'),

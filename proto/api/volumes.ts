@@ -242,7 +242,7 @@ export const VOLUME_ROUTES = {
   ),
   /** Begins to restore a backup, by default the newest, with the other volumes of its pause unless `alone`; with `as`, alone into a new volume. */
   'POST /shoal/volumes/{name}/restore': operation<{
-    query: OnNode & { backup?: string; as?: string; alone?: boolean };
+    query: OnNode & { backup?: string; as?: string; alone?: boolean; accept?: string };
     reply: StartedView;
   }>('deploy'),
   /** Begins to replace a volume's data by an empty directory. */

@@ -10,6 +10,7 @@ const DANGER_KINDS = [
   'data-left',
   'removal',
   'old-data',
+  'lone-member',
   'unfinished-start',
   'moved-tag',
   'database-port',

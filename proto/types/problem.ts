@@ -5,6 +5,7 @@ export const PROBLEM_KINDS = [
   'node-down',
   'node-condition',
   'reboot-failed',
+  'drain-blocked',
   'clear-text',
   'network-overlap',
   'disk-nearly-full',

@@ -54,6 +54,7 @@ viewer:
   - GET /shoal/load
   - GET /shoal/managers-backup
   - GET /shoal/openapi.json
+  - GET /shoal/nodes/{id}/drain
   - GET /shoal/projects
   - GET /shoal/projects/{name}
   - GET /shoal/raft

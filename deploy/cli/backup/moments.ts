@@ -4,7 +4,7 @@ import type { MomentView } from '#proto/api/restores.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { STACK_LABEL, stackOf } from '#proto/types/stacks.ts';
-import { yesOption } from '../confirm.ts';
+import { acceptOption, yesOption } from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { readVolumes } from '../progress/volume-status.ts';
@@ -32,6 +32,7 @@ export function addMomentCommands(backup: Command): void {
     .addOption(undoOption())
     .option('--dry-run', 'only show the plan')
     .addOption(yesOption())
+    .addOption(acceptOption())
     .option('-d, --detach', 'do not wait for the end', false)
     .action(async (stack: string | undefined, opts: RestoreOpts, command: Command) =>
       restoreStack(clientFor(command), await stackFor(command, stack), opts),

@@ -99,8 +99,8 @@ function rebootLines(nodes: readonly NodeStatusView[]): string[] {
 }
 
 function nodesLine(nodes: readonly NodeStatusView[]): string {
-  const states = nodes.map(({ State, Availability }) =>
-    Availability === 'active' ? State : `${State} (${Availability})`,
+  const states = nodes.map(({ State, Availability, Drain }) =>
+    Availability === 'active' ? State : `${State} (${Drain ?? Availability})`,
   );
   const managers = nodes.filter(({ Role }) => Role !== 'worker');
   const names = managers.map(({ Name, Role }) => (Role === 'leader' ? `${Name} (leader)` : Name));

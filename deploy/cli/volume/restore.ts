@@ -5,7 +5,7 @@ import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import { isLost } from '#proto/text/volumes.ts';
 import { printPlanHeading } from '../cluster-name.ts';
-import { confirm } from '../confirm.ts';
+import { type AcceptOpts, askAboutDangers, confirm, mayAsk } from '../confirm.ts';
 import { errorText } from '../error-text.ts';
 import { readVolumes } from '../progress/volume-status.ts';
 import { waitUntil } from '../progress/wait.ts';
@@ -16,7 +16,7 @@ import { followTasks } from './tasks.ts';
 
 const KNOWN_MS_MAX = 5 * MINUTE_MS;
 
-export interface RestoreOpts {
+export interface RestoreOpts extends AcceptOpts {
   readonly backup?: string;
   /** In RFC 3339. */
   readonly at?: string;
@@ -34,9 +34,10 @@ export interface RestoreOpts {
 type Subject = Pick<RestoreWish, 'Stack' | 'Volumes'>;
 
 /** Restores a stack or volumes. The request names the backups that were shown, even if newer ones are written meanwhile. */
-export async function restore(client: Client, subject: Subject, opts: RestoreOpts): Promise<void> {
+export async function restore(client: Client, subject: Subject, given: RestoreOpts): Promise<void> {
   await printPlanHeading(client, subject.Stack);
-  const plan = await showPlan(client, wishOf(subject, opts), opts);
+  const plan = await showPlan(client, wishOf(subject, given), given);
+  const opts = await withAnswers(client, [plan], given);
   if (opts.dryRun) return await tryOut(client, plan, opts);
   const replaced =
     opts.as === undefined ? plan.Volumes.filter(({ Node }) => Node).map(({ Name }) => Name) : [];
@@ -50,6 +51,24 @@ export async function restore(client: Client, subject: Subject, opts: RestoreOpt
   const started = await begin(client, plan, opts);
   if (opts.detach) return console.log([started.Volume, ...started.Together].join('\n'));
   await followTasks(client, await followRestore(client, started, undo));
+}
+
+/** At a terminal, asks about the dangers of these plans. The managers refuse a restore with one that is not accepted. */
+async function withAnswers(
+  client: Client,
+  plans: readonly RestorePlan[],
+  opts: RestoreOpts,
+): Promise<RestoreOpts> {
+  if (opts.as !== undefined || opts.dryRun || !mayAsk(opts)) return opts;
+  const accept = [...(opts.accept ?? [])];
+  for (const { Accept, Message } of plans.flatMap(({ Dangers = [] }) => Dangers)) {
+    if (accept.includes(Accept)) continue;
+    console.error(`DANGER (${Accept}): ${Message}`);
+    if (!(await askAboutDangers(client, [Accept], opts)))
+      throw new ShoalError('CANCELLED', 'no volume was restored');
+    accept.push(Accept);
+  }
+  return { ...opts, accept };
 }
 
 /** The undo of a dump that is not loaded cannot be undone, because those files are nothing to go back to. */
@@ -72,14 +91,15 @@ async function undoAdviceOf(
  */
 export async function restoreLost(
   client: Client,
-  opts: RestoreOpts,
+  given: RestoreOpts,
   except: readonly string[] = [],
 ): Promise<void> {
   const volumes = (await readLostVolumes(client)).filter(({ Name }) => !except.includes(Name));
   const lost = volumes.map(({ Name }) => Name);
   if (lost.length === 0) return console.log('No volume is lost.');
   await printPlanHeading(client);
-  const plans = await planLost(client, lost, opts);
+  const plans = await planLost(client, lost, given);
+  const opts = await withAnswers(client, plans, given);
   if (opts.dryRun) return void (await mapSuccesses(plans, (plan) => tryOut(client, plan, opts)));
   if (
     plans.length > 0 &&
@@ -119,7 +139,9 @@ async function planLost(client: Client, lost: readonly string[], opts: RestoreOp
       `volume ${name} was saved with ${intact.Name}, which is not lost: restore both with "shoal volume restore ${name}", or add --alone`,
     );
   });
-  return plans;
+  // The members of a database with the newest backups must start first.
+  const timeOf = ({ Volumes }: RestorePlan): number => Date.parse(Volumes[0]?.At ?? '');
+  return plans.sort((a, b) => timeOf(b) - timeOf(a));
 }
 
 function wishOf(
@@ -150,12 +172,13 @@ async function tryOut(client: Client, plan: RestorePlan, opts: RestoreOpts): Pro
 }
 
 /** Managers of all releases have the route for one backup. */
-function requestFor({ Volumes }: RestorePlan, { node, as }: RestoreOpts): Prepared<StartedView> {
+function requestFor({ Volumes }: RestorePlan, { node, as, ...opts }: RestoreOpts): Prepared<StartedView> {
+  const accept = opts.accept?.join() || undefined;
   const [only, second] = Volumes;
   if (only?.BackupID !== undefined && second === undefined)
     return prepared('POST /shoal/volumes/{name}/restore', {
       name: only.Name,
-      query: { backup: only.BackupID, node, as, alone: '1' },
+      query: { backup: only.BackupID, node, as, alone: '1', accept },
     });
   const sources = Volumes.map(({ Name, BackupID, AsidePath, LossID }, at) => ({
     Name,
@@ -165,6 +188,7 @@ function requestFor({ Volumes }: RestorePlan, { node, as }: RestoreOpts): Prepar
     ...(as !== undefined && { As: at === 0 ? as : `${as}-${Name}` }),
   }));
   return prepared('POST /shoal/restores', {
+    query: { accept },
     body: { Volumes: sources, ...(node !== undefined && { Node: node }) },
   });
 }

@@ -2,7 +2,7 @@ import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import { invalid, refused } from '#proto/base/errors.ts';
 import { checkLines, isGone, isLost } from '#proto/text/volumes.ts';
-import { yesOption } from '../confirm.ts';
+import { acceptOption, yesOption } from '../confirm.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
@@ -138,6 +138,7 @@ function addRestore(volume: Command): void {
       ),
     )
     .addOption(yesOption())
+    .addOption(acceptOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
     .action((names: string[], opts: RestoreOpts & { lost?: true }, command: Command) => {

@@ -26,10 +26,15 @@ export function serviceState(health: ServiceHealth): State {
   return { tone: HEALTH_TONES[health], text: health };
 }
 
-export function nodeState({ State, Availability }: Pick<NodeStatusView, 'State' | 'Availability'>): State {
+export function nodeState({
+  State,
+  Availability,
+  Drain,
+}: Pick<NodeStatusView, 'State' | 'Availability' | 'Drain'>): State {
   if (State !== 'ready') return { tone: State === 'down' ? 'error' : 'warning', text: State };
   if (Availability === 'active') return { tone: 'good', text: 'ready' };
-  return { tone: 'neutral', text: Availability === 'drain' ? 'drained' : 'paused' };
+  if (Availability === 'pause') return { tone: 'neutral', text: 'paused' };
+  return Drain === 'drained' ? { tone: 'neutral', text: Drain } : { tone: 'busy', text: 'draining' };
 }
 
 const RESULT_TONES: Readonly<Record<DeploymentResult, Tone>> = {

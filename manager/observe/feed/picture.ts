@@ -24,6 +24,7 @@ type Candidates = Map<TaskId, Task | undefined>;
 
 /** A snapshot of this many has 2.7 MB. */
 const TASKS_MAX = 50_000;
+const NODE_SOURCES: readonly TableName[] = ['node', 'task', 'volume', 'service'];
 /** Tasks are too many to be counted. */
 const COUNTED_TABLES = TABLES.filter(
   (table) =>
@@ -59,7 +60,8 @@ export class Picture {
     const wasPartial = this.#isPartial;
     // With a new owner, rows that have not changed come into sight or leave it.
     const isSightChanged = view.whole !== undefined && tables.has('owner');
-    const nodes = tables.has('node') ? this.#updateNodes(view) : {};
+    // Tasks, volumes and services decide whether a node is drained.
+    const nodes = NODE_SOURCES.some((table) => tables.has(table)) ? this.#updateNodes(view) : {};
     const candidates =
       tasks === undefined || isSightChanged || nodes.RemovedNodes
         ? this.#allTasks(view)
@@ -85,8 +87,8 @@ export class Picture {
     for (const node of view.nodes.all()) {
       const known = this.#nodes.get(node.id);
       gone.delete(node.id);
-      if (known?.version === node.version) continue;
-      const row = watchedNode(node, known?.row.Number ?? ++this.#lastNumber);
+      if (known?.version === node.version && known.row.Drain === undefined) continue;
+      const row = watchedNode(view, node, known?.row.Number ?? ++this.#lastNumber);
       this.#nodes.set(node.id, { version: node.version, row });
       if (!isDeepStrictEqual(row, known?.row)) Nodes.push(row);
     }
@@ -145,9 +147,9 @@ export class Picture {
   }
 }
 
-function watchedNode(node: Node, number: number): WatchedNode {
+function watchedNode(view: StoreView, node: Node, number: number): WatchedNode {
   const { nanoCpus = 0, memoryBytes = 0 } = { ...node.description?.resources };
-  return { ...nodeView(node), Number: number, NanoCPUs: nanoCpus, MemoryBytes: memoryBytes };
+  return { ...nodeView(view, node), Number: number, NanoCPUs: nanoCpus, MemoryBytes: memoryBytes };
 }
 
 function byService(tasks: Iterable<ShownTask>): Record<string, WatchedTask[]> {

@@ -13,6 +13,7 @@ import { isRebooting } from '#proto/types/reboot.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { healthOf } from '../../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../../orchestrator/explain/task-counts.ts';
+import { drainStateOf } from '../../orchestrator/nodes/drain.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import { lacksBackup, unsavedHostFolders } from '../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -31,7 +32,7 @@ export function statusView(view: StoreView, problems: readonly Problem[]): Statu
     Level: problems[0]?.level ?? 'ok',
     Problems: (byCause.get(undefined) ?? []).map((each) => problemView(each, byCause.get(each.key))),
     Deployments: [...view.deployments.unfinished.all()].map(deploymentView),
-    Nodes: [...view.nodes.all()].map(nodeView).sort(byName),
+    Nodes: [...view.nodes.all()].map((node) => nodeView(view, node)).sort(byName),
     Services: services.map((each) => serviceView(view, each, ofServices.get(each.spec.name))).sort(byName),
   };
 }
@@ -59,8 +60,9 @@ function deploymentView({ stack, number, status }: Deployment): DeploymentSummar
   return { Stack: stack, Number: number, Stage: status.stage, Since: timestamp(status.stageSinceMs) };
 }
 
-export function nodeView(node: Node): NodeStatusView {
+export function nodeView(view: StoreView, node: Node): NodeStatusView {
   const { id, description, role, manager, status, spec } = node;
+  const Drain = drainStateOf(view, node);
   const Reboot = isRebooting(node) ? 'running' : description?.needsReboot && 'needed';
   return {
     ID: id,
@@ -68,6 +70,7 @@ export function nodeView(node: Node): NodeStatusView {
     Role: manager?.leader ? 'leader' : manager === undefined && spec.role === 'worker' ? 'worker' : role,
     State: status.state,
     Availability: spec.availability,
+    ...(Drain && { Drain }),
     ...(Reboot && { Reboot }),
   };
 }

@@ -7,6 +7,7 @@ import { folderOfLoss } from '#proto/types/volumes/losses.ts';
 import { isAt } from '#proto/types/volumes/parts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
+import { rebuildText } from './members.ts';
 import { replacesData, settingsOfVolume, type VolumeRow } from './operations/operation.ts';
 
 /* What is left of a volume if its node is lost, and how its tasks continue. */
@@ -57,6 +58,8 @@ export function recoveryText(view: StoreView, volume: VolumeRow, nowMs: number):
 /** Returns the commands that let tasks continue without the data. It has no ages, so that a stored copy of it stays true. */
 export function waysOutOf(view: StoreView, volume: VolumeRow): string {
   const { id } = volume;
+  const rebuild = rebuildText(view, volume);
+  if (rebuild !== undefined) return rebuild;
   const recovery = recoveryOf(view, volume);
   const reset = `"shoal volume reset ${id}" to start empty`;
   const others = [...waysToOldData(view, volume).slice(-1), reset].join(', or ');

@@ -15,7 +15,6 @@ import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { volumeBackupViews } from '../../api/convert/backup-replies.ts';
 import { timestamp } from '../../api/convert/time.ts';
-import { arePeers } from '../../orchestrator/dependencies/peers.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { whySharedNetwork } from '../../orchestrator/volumes/operations/failover.ts';
 import { wantedTasksOf } from '../../orchestrator/volumes/operations/load-tasks.ts';
@@ -28,6 +27,7 @@ import { rowsOf, volumesOfStack } from './catalog.ts';
 import type { Choice } from './choice.ts';
 import { chooseBackups } from './choice.ts';
 import { dueJobsAfter } from './due-jobs.ts';
+import { loneMemberDangers } from './members.ts';
 
 /* Says what a restore would replace, and by what. Pure. */
 
@@ -43,15 +43,15 @@ export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog
   const times = choice.sets
     .flatMap(({ backups }) => backups)
     .map(({ volume, moment, atMs }) => [volume.name, moment?.beganAtMs ?? atMs] as const);
+  const Dangers = loneMemberDangers(
+    view,
+    Volumes.map(({ Name }) => Name),
+  );
   return {
     Volumes,
+    ...(Dangers.length > 0 && { Dangers }),
     ...dueJobsAfter(view, new Map(times)),
-    Warnings: [
-      ...fitWarningsOf(view, wish, choice),
-      ...peerWarningsOf(view, choice),
-      ...ofContents,
-      ...lineWarningsOf(choice, catalog),
-    ],
+    Warnings: [...fitWarningsOf(view, wish, choice), ...ofContents, ...lineWarningsOf(choice, catalog)],
   };
 }
 
@@ -131,21 +131,6 @@ function fitWarningsOf(
         `The backups of ${volumesOf(set).join(', ')} do not name their pause, so they were matched by their times.`,
     ),
     ...(skipped ? [skippedText(skipped)] : []),
-  ];
-}
-
-/** Members with older backups can elect a leader that lacks writes which the newest one has committed. That one cannot follow it. */
-function peerWarningsOf(view: StoreView, { sets }: Choice): string[] {
-  const restored = sets.flatMap((set) =>
-    volumesOf(set)
-      .flatMap((name) => boundSpecsOf(view, view.volumes.get(name)))
-      .map((spec) => ({ spec, set })),
-  );
-  const members = restored.filter((a) => restored.some((b) => a.set !== b.set && arePeers(a.spec, b.spec)));
-  if (members.length === 0) return [];
-  const names = [...new Set(members.map(({ spec }) => spec.name))].sort();
-  return [
-    `${names.join(', ')} are database members with backups of different times. If they start together, one may be unable to rejoin: see docs/guides/databases.md#restore-all-members.`,
   ];
 }
 

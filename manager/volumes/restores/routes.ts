@@ -16,6 +16,7 @@ import type { ApiRequest } from '#proto/http/types.ts';
 import { boolQuery, json } from '#proto/http/types.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { NodeCallModules } from '../../api/node-call.ts';
+import { acceptedBy } from '../../control/acceptance.ts';
 import { groupOf } from '../../orchestrator/volumes/operations/group.ts';
 import type { Started } from '../../orchestrator/volumes/operations/requests.ts';
 import type { RestoreItem } from '../../orchestrator/volumes/operations/restores.ts';
@@ -28,6 +29,7 @@ import { planFromAside } from './asides.ts';
 import type { CatalogModules } from './catalog.ts';
 import { readCatalog } from './catalog.ts';
 import { stackMoments } from './choice.ts';
+import { refuseLoneMembers } from './members.ts';
 import { itemOf, planRestore, planUndo } from './plan.ts';
 
 /** `repositories` is absent where requests are only tried on a copy of the store. */
@@ -47,12 +49,7 @@ export function restoreRoutes(handlers: Handlers<VolumeManager>, modules: Module
   });
   const begin = writes(async (manager, request) => {
     const { Volumes, Node } = decodeBody(restoreBody, await request.json<unknown>());
-    const started = await restore(
-      Volumes.map(checkedItemOf),
-      { node: Node, signal: request.signal },
-      manager,
-      modules,
-    );
+    const started = await restore(Volumes.map(checkedItemOf), { node: Node, request }, manager, modules);
     return json(startedView(manager.store.view(), started, ''));
   });
   return [
@@ -67,7 +64,7 @@ function volumeRestoreRoute({ writes }: Handlers<VolumeManager>, modules: Module
   const begin = writes(async (manager, request) => {
     const node = textQuery(request, 'node');
     const items = await itemsOf(manager.store.view(), request, modules);
-    const started = await restore(items, { node, signal: request.signal }, manager, modules);
+    const started = await restore(items, { node, request }, manager, modules);
     return json(startedView(manager.store.view(), started, request.ref));
   });
   return implement('POST /shoal/volumes/{name}/restore', begin);
@@ -75,11 +72,15 @@ function volumeRestoreRoute({ writes }: Handlers<VolumeManager>, modules: Module
 
 async function restore(
   items: readonly RestoreItem[],
-  { node, signal }: { readonly node: string | undefined; readonly signal: AbortSignal },
+  { node, request: { query, signal } }: { readonly node: string | undefined; readonly request: ApiRequest },
   { control, store, dialer }: VolumeManager,
   { clock }: Modules,
 ): Promise<Started> {
   const replaced = items.flatMap(({ volume, as }) => (as === undefined ? volume : []));
+  const fromBackups = items.flatMap(({ volume, as, asidePath }) =>
+    (as ?? asidePath) === undefined ? volume : [],
+  );
+  refuseLoneMembers(store.view(), fromBackups, acceptedBy(query));
   await requireNoPlainWriters(store.view(), replaced, surveyedWriters(signal, { dialer, clock }));
   return await control.volumes.restore(items, { node });
 }

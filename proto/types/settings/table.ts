@@ -259,6 +259,11 @@ export const NODE_SETTINGS = {
     type: types.BOOLEAN,
     help: 'If any manager has `true`, `shoal deploy` builds on no other manager, and never on one with `false`. The same holds among workers, for the builds of members.',
   },
+  keepsTasks: {
+    label: 'shoal.drain.keep-tasks',
+    type: types.BOOLEAN,
+    help: 'A drain stops no task that has nowhere to go. `shoal node drain` and the console set it, and the end of the drain removes it.',
+  },
   publicAddress: {
     label: 'shoal.public-address',
     type: types.plainText('a DNS name or an IP address'),
@@ -276,6 +281,9 @@ export const NODE_SETTINGS = {
     help: 'This worker replaces a manager that has been lost for this time.',
   },
 } as const satisfies Record<string, Setting>;
+
+/** What Shoal's own clients add to a node that they drain. */
+export const DRAIN_LABELS: Readonly<Record<string, string>> = { [NODE_SETTINGS.keepsTasks.label]: 'true' };
 
 export const SWARM_SETTINGS = {
   ...INHERITED_SETTINGS,

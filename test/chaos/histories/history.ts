@@ -106,6 +106,13 @@ export class History implements AsyncDisposable {
     );
   }
 
+  /** Returns the commands that status names for a node which does not return. They come after the way without loss. */
+  async lastResorts(): Promise<string[]> {
+    const causes = (await this.operator.problems()).map(({ Cause }) => Cause).join('\n');
+    const named = causes.matchAll(/"(shoal volume [^"]+)" continues without it/g);
+    return [...(await this.advice()), ...named.map(([, command]) => `${command} --yes`)];
+  }
+
   /** Returns the time that `work` took, once the application has confirmed further writes. */
   async spanOf(work: () => Promise<unknown>): Promise<Span> {
     const fromMs = Date.now();

@@ -151,7 +151,7 @@ class Absence {
     const [history, { kind, node }] = [this.#history, this.#scene];
     await history.operator.sees(async () => {
       if (kind !== 'stopped-daemon' && this.#isServed()) return true;
-      const command = (await history.advice()).find((each) => GIVES_UP.test(each));
+      const command = (await history.lastResorts()).find((each) => GIVES_UP.test(each));
       if (command === undefined) return false;
       if (kind === 'stopped-daemon') {
         history.note(`${node} is switched off, because the manual asks to end the old task first`);

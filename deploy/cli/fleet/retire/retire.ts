@@ -1,23 +1,23 @@
 import { callApi, type Transport } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
+import type { RemainderView } from '#proto/api/fleet.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
-import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
+import { DRAIN_LABELS, NODE_SETTINGS } from '#proto/types/settings/table.ts';
 import { printPlanHeading } from '../../cluster-name.ts';
 import { confirm } from '../../confirm.ts';
 import { Server } from '../../connection/server.ts';
 import { clientAt } from '../../context.ts';
 import { awaitLeftDns } from '../../dns/departure.ts';
+import { followDrain, volumesOn } from '../../drain.ts';
 import type { EngineClient } from '../../engine-client.ts';
 import { errorText } from '../../error-text.ts';
 import { awaitNothingMissing } from '../../progress/polling.ts';
 import { patient } from '../../progress/retry.ts';
-import { followSteps } from '../../progress/steps.ts';
 import { readVolumes } from '../../progress/volume-status.ts';
 import { withProgress } from '../../progress/waiting.ts';
-import { followDrain, volumesOn } from '../../volume/drain.ts';
 import { changeNode, removeNode } from '../change-node.ts';
 import { readHostFacts } from '../host-facts.ts';
 import { awaitRunning, hasAllTasks, lastingServices } from '../running.ts';
@@ -142,8 +142,12 @@ async function checkAndShowPlan(retiring: Retiring, nodes: readonly NodeJson[]):
   for (const line of warningsOf(node, nodes, drain)) console.error(`Warning: ${line}`);
 }
 
+function drained({ Labels }: NodeJson['Spec']): Partial<NodeJson['Spec']> {
+  return { Availability: 'drain', Labels: { ...Labels, ...DRAIN_LABELS } };
+}
+
 async function forecastDrain({ client, node: { ID, Spec, Version } }: Retiring): Promise<PlanView> {
-  const Body = JSON.stringify({ ...Spec, Availability: 'drain' });
+  const Body = JSON.stringify({ ...Spec, ...drained(Spec) });
   const Requests = [{ Method: 'POST', Path: `/nodes/${ID}/update?version=${Version.Index}`, Body }];
   return (await callApi(client, 'POST /shoal/plan', { body: { Requests } })) as PlanView;
 }
@@ -164,7 +168,7 @@ async function empty(retiring: Retiring): Promise<void> {
   }
 }
 
-async function drain({ client, node }: Retiring): Promise<void> {
+async function drain({ client, node, opts }: Retiring): Promise<void> {
   const listTasks = (manager: Transport) =>
     callApi(manager, 'GET /tasks', { query: { filters: { node: [node.ID] } } });
   const [volumes, tasks, services] = await Promise.all([
@@ -178,9 +182,11 @@ async function drain({ client, node }: Retiring): Promise<void> {
       tasks.some(({ ServiceID }) => ServiceID === service.ID) &&
       (hasAllTasks(service) || node.Spec.Availability === 'drain'),
   );
-  await changeNode(client, node.ID, () => ({ Availability: 'drain' }));
-  await followSteps(client, node.ID);
-  if (volumes.length > 0) await followDrain(client, volumes);
+  await changeNode(client, node.ID, drained);
+  // The files of bind mounts are judged on the server.
+  const mayStay = ({ Kind, Name }: RemainderView): boolean =>
+    Kind === 'bind-mount' || (Kind === 'volume' && opts.discard.includes(Name));
+  await followDrain(client, { id: node.ID, name: nameOf(node), volumes, mayStay });
   await awaitNothingMissing(
     {
       activity: 'waiting until its tasks have moved',

@@ -21,7 +21,8 @@ const TONES: Readonly<Record<VolumeStateWord, Tone>> = {
   removing: 'busy',
 };
 
-export function volumeState({ State, Users }: VolumeView): State {
+export function volumeState({ State, Users, CannotMove }: VolumeView): State {
+  if (TONES[State] === 'good' && CannotMove) return { tone: 'warning', text: 'not moved' };
   if (TONES[State] === 'good' && Users.some(({ Warning }) => Warning))
     return { tone: 'warning', text: 'split' };
   return { tone: TONES[State], text: State };
@@ -102,6 +103,7 @@ export interface RestoreValues {
   /** The name of the new volume, unless the backup replaces the data. */
   readonly newName: string;
   readonly node: string;
+  readonly accepted?: readonly string[];
 }
 
 /** An empty name must not turn a restore beside the volume into one over its data. */
@@ -114,12 +116,18 @@ export function restoreChange(
   { ID }: Pick<BackupView, 'ID'>,
   values: RestoreValues,
 ): Change<'POST /shoal/volumes/{name}/restore'> {
-  const options = { backup: ID, node: values.node, as: values.replaces ? '' : values.newName };
+  const accept = values.accepted?.join() ?? '';
+  const options = { backup: ID, node: values.node, as: values.replaces ? '' : values.newName, accept };
   return {
     command: shoalCommand(['volume', 'restore', name], options),
     ...prepared('POST /shoal/volumes/{name}/restore', {
       name,
-      query: { backup: ID, node: options.node || undefined, as: options.as || undefined },
+      query: {
+        backup: ID,
+        node: options.node || undefined,
+        as: options.as || undefined,
+        accept: accept || undefined,
+      },
     }),
   };
 }

@@ -1,5 +1,5 @@
 import type { NodeJson } from '#proto/api/docker.ts';
-import type { LoadView } from '#proto/api/observing.ts';
+import type { LoadView, NodeStatusView } from '#proto/api/observing.ts';
 import { conditionsIn, type NodeCondition } from '#proto/types/conditions.ts';
 import { objectHref } from '../address.ts';
 import { bytesText, counted, matchesFilter } from '../format.ts';
@@ -25,7 +25,11 @@ export interface NodeRow extends NodeSummary {
   readonly load: LoadView;
 }
 
-export function summaryOf({ ID, Spec, Description, Status, ManagerStatus }: NodeJson): NodeSummary {
+/** `live` are the nodes of the cluster's status, which tell whether one is drained. */
+export function summaryOf(
+  { ID, Spec, Description, Status, ManagerStatus }: NodeJson,
+  live: readonly NodeStatusView[] = [],
+): NodeSummary {
   const isCutOff = Status.State === 'ready' && ManagerStatus?.Reachability === 'unreachable';
   return {
     id: ID,
@@ -33,7 +37,11 @@ export function summaryOf({ ID, Spec, Description, Status, ManagerStatus }: Node
     role: ManagerStatus?.Leader ? 'leader' : Spec.Role,
     state: isCutOff
       ? { tone: 'warning', text: 'unreachable' }
-      : nodeState({ State: Status.State, Availability: Spec.Availability }),
+      : nodeState({
+          ...live.find((node) => node.ID === ID),
+          State: Status.State,
+          Availability: Spec.Availability,
+        }),
     address: Status.Addr,
     // The list of nodes appends the kinds of conditions, which begin with a capital.
     release: /\+shoal\.(.+?)(-[A-Z]\w*)*$/.exec(Description.Engine.EngineVersion ?? '')?.[1],
@@ -48,8 +56,9 @@ const NAMES: Readonly<Intl.Collator> = new Intl.Collator('en', { numeric: true }
 export function nodeRows(
   nodes: readonly NodeJson[],
   loads: readonly (LoadView & { ID: string })[],
+  live: readonly NodeStatusView[] = [],
 ): NodeRow[] {
-  const summaries = nodes.map(summaryOf);
+  const summaries = nodes.map((node) => summaryOf(node, live));
   const byName = Map.groupBy(summaries, ({ name }) => name);
   const loadById = new Map(loads.map((load) => [load.ID, load]));
   const rankOf = ({ state, conditions }: NodeSummary): number =>

@@ -1,6 +1,7 @@
 import { h } from 'preact';
 import { type Prepared, prepared } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
+import { DRAIN_LABELS } from '#proto/types/settings/table.ts';
 import { request, send } from '../../client/api.ts';
 import { commandLine } from '../../model/format.ts';
 import { availabilityCommand, joinCommand, joinTokenCommand } from '../../model/node/commands.ts';
@@ -35,7 +36,7 @@ const CHANGES: readonly Change[] = [
   },
   {
     ...{ to: 'drain', verb: 'Drain', icon: 'leave' },
-    effect: 'Its tasks leave, with their volumes. A start-first task stays until another node can run it.',
+    effect: 'Its tasks leave, with their volumes. A task keeps running there until another node can take it.',
     result: 'is being drained. Its page shows the tasks and volumes that are still there.',
   },
 ];
@@ -76,7 +77,11 @@ async function updateOf(id: string, Availability: Availability): Promise<Prepare
   return prepared('POST /nodes/{id}/update', {
     id,
     query: { version: Version.Index },
-    body: { ...Spec, Availability },
+    body: {
+      ...Spec,
+      Availability,
+      Labels: { ...Spec.Labels, ...(Availability === 'drain' && DRAIN_LABELS) },
+    },
   });
 }
 

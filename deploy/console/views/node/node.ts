@@ -3,6 +3,7 @@ import type { NodeJson } from '#proto/api/docker.ts';
 import type { DiskItem, DiskUsage } from '#proto/api/node.ts';
 import { DISK_PART_NAMES, DISK_PARTS } from '#proto/api/node.ts';
 import { inodeWarningOf } from '#proto/text/inodes.ts';
+import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { hrefOf } from '../../model/address.ts';
@@ -34,7 +35,8 @@ const TABS = [
 /** `name` is a node's name or its id. */
 export function NodePage({ name, query }: ViewProps): Content {
   const result = useApi('GET /nodes/{id}', { id: name, on: ['node'] });
-  const summary = result.data && summaryOf(result.data);
+  const live = useStatus()?.Nodes;
+  const summary = result.data && summaryOf(result.data, live);
   const page = {
     title: summary?.name ?? name,
     crumbs: [{ label: 'Nodes', href: hrefOf(['nodes']) }],

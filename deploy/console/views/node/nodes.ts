@@ -1,6 +1,7 @@
 import { h } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { useParameter } from '../../client/address.ts';
+import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { useLoad } from '../../client/use-load.ts';
 import { counted } from '../../model/format.ts';
@@ -65,7 +66,8 @@ export function Nodes(): Content {
   const [filter, setFilter] = useParameter('q');
   const nodes = useApi('GET /nodes', { on: ['node'] });
   const load = useLoad();
-  const all = useMemo(() => nodeRows(nodes.data ?? [], load?.Nodes ?? []), [nodes.data, load]);
+  const live = useStatus()?.Nodes;
+  const all = useMemo(() => nodeRows(nodes.data ?? [], load?.Nodes ?? [], live), [nodes.data, load, live]);
   const states = [...Map.groupBy(all, ({ state }) => state.text)].map(
     ([text, { length }]) => `${length} ${text}`,
   );

@@ -67,7 +67,7 @@ export function DenseMap({ nodes, tasksByNode, newest }: DenseMapProps): Content
     if (context === null || width === 0) return;
     for (const [at, node] of nodes.entries()) {
       // Most tiles stay as they are, also during an update.
-      const look = `${node.State} ${node.Availability} ${marks[at]}`;
+      const look = `${node.State} ${node.Availability} ${node.Drain} ${marks[at]}`;
       if (drawn[at] !== look) drawTile(context, { grid, palette }, at, node, marks[at] ?? []);
       drawn[at] = look;
     }

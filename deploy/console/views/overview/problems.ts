@@ -32,6 +32,10 @@ function problemItem(problem: ProblemView): Content {
   const effects = Effects.slice(0, EFFECTS_MAX).map(
     (effect) => html`<dd><a href=${problemHref(effect)} title=${effect.Cause}>${effect.Summary}</a></dd>`,
   );
+  const remedies = remediesOf(problem);
+  const [buttons, command] = [remedyButtons(remedies), h(Command, { text: Next })];
+  // A recovery gives up writes, so the way without loss comes first.
+  const steps = remedies.some(({ kind }) => kind === 'recover') ? [command, buttons] : [buttons, command];
   return html`
     <li key=${Key} class="problem tone-${Level}">
       ${icon(Level)}
@@ -47,6 +51,6 @@ function problemItem(problem: ProblemView): Content {
           <dt>Help</dt><dd class="muted">${troubleshootingLink(Kind)}</dd>
         </dl>
       </div>
-      <div class="problem-next">${remedyButtons(remediesOf(problem))}${h(Command, { text: Next })}</div>
+      <div class="problem-next">${steps}</div>
     </li>`;
 }

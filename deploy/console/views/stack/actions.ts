@@ -11,7 +11,7 @@ import { abortLines, versionText } from '../../model/stack/deployments.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
 import type { ButtonProps } from '../../parts/button.ts';
 import { Facts } from '../../parts/card.ts';
-import { Checkbox } from '../../parts/field.ts';
+import { type Accepted, dangerBoxes } from '../../parts/dangers.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { PlanLines } from '../../parts/plan.ts';
 
@@ -70,25 +70,6 @@ function removePreview(name: string): Action {
 export function abortButton(stack: string, project: string | undefined, numbers: readonly number[]): Content {
   const action = (): Action => abort(stack, numbers);
   return h(ActionButton, { label: 'Abort deployment', icon: 'close', right: 'deploy', project, action });
-}
-
-interface Accepted {
-  readonly accepted: readonly string[];
-}
-
-function dangerBoxes(
-  dangers: readonly string[],
-  { accepted }: Accepted,
-  set: (values: Accepted) => void,
-): Content {
-  return dangers.map((danger) =>
-    h(Checkbox, {
-      label: `Accept the danger ${danger}`,
-      value: accepted.includes(danger),
-      onChange: (isOn) =>
-        set({ accepted: isOn ? [...accepted, danger] : accepted.filter((each) => each !== danger) }),
-    }),
-  );
 }
 
 function rollBack(stack: string, number: number | undefined): Action<Accepted> {

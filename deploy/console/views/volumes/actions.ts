@@ -1,5 +1,6 @@
 import { h } from 'preact';
 import type { Prepared } from '#proto/api/client.ts';
+import type { RestorePlan } from '#proto/api/restores.ts';
 import type { BackupView, OperationView, StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { isLost, liveWarning, operationText } from '#proto/text/volumes.ts';
 import { request, send } from '../../client/api.ts';
@@ -21,6 +22,7 @@ import {
 } from '../../model/lists/volumes.ts';
 import type { Action } from '../../parts/action.ts';
 import { ActionButton } from '../../parts/action.ts';
+import { dangerBoxes } from '../../parts/dangers.ts';
 import { Checkbox, Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Meter } from '../../parts/meter.ts';
@@ -101,12 +103,13 @@ export function restoreAction(
   const origin = ORIGINS[backup.Origin];
   const warning =
     `Tasks stop, and continue without what was written since the backup (${age}). The replaced directory is set aside.${origin} ${liveWarning(backup, volume) ?? ''}`.trim();
+  let dangers: readonly string[] = [];
   return {
     title: `Restore ${Name} from backup ${backup.ID}`,
     confirm: 'Restore',
     isDangerous: true,
     initial: { replaces: true, newName: `${Name}_restored`, node: '' },
-    fields: ({ replaces, newName, node }, set) => [
+    fields: ({ replaces, newName, node, accepted = [] }, set) => [
       h(Checkbox, {
         label: 'Restore into a new volume, and leave this one as it is',
         value: !replaces,
@@ -115,21 +118,31 @@ export function restoreAction(
       !replaces &&
         h(Field, { label: 'New volume', value: newName, onChange: (value) => set({ newName: value }) }),
       h(NodeField, { value: node, onChange: (value) => set({ node: value }) }),
+      dangerBoxes(dangers, { accepted }, set),
     ],
     lacks: restoreLack,
     command: (values) => restoreChange(Name, backup, values).command,
-    plan: async (values, signal) =>
-      html`${values.replaces && [h(Notice, { tone: 'warning' }, warning), await momentPlan(Name, backup.ID, signal)]}${await planOf([restoreChange(Name, backup, values)], signal)}`,
+    hasOpenDanger: ({ replaces, accepted = [] }) =>
+      replaces && dangers.some((each) => !accepted.includes(each)),
+    plan: async (values, signal) => {
+      // A restore takes the other volumes of its pause along.
+      const body = { Volumes: [Name], BackupID: backup.ID };
+      const moment = values.replaces
+        ? await request('POST /shoal/restores/plan', { body, signal })
+        : undefined;
+      dangers = moment?.Dangers?.map(({ Accept }) => Accept) ?? [];
+      const effects = await planOf([restoreChange(Name, backup, { ...values, accepted: dangers })], signal);
+      return html`${moment && [h(Notice, { tone: 'warning' }, warning), momentPlan(Name, moment)]}${effects}`;
+    },
     run: (values) => begin(restoreChange(Name, backup, values)),
   };
 }
 
-/** A restore takes the other volumes of its pause along. */
-async function momentPlan(name: string, BackupID: string, signal: AbortSignal): Promise<Content> {
-  const plan = await request('POST /shoal/restores/plan', { body: { Volumes: [name], BackupID }, signal });
+function momentPlan(name: string, plan: RestorePlan): Content {
+  const dangers = (plan.Dangers ?? []).map(({ Message }) => Message);
   return [
     h(PlanLines, { lines: restoreLines(name, plan) }),
-    plan.Warnings.map((warning) => h(Notice, { tone: 'warning' }, warning)),
+    [...dangers, ...plan.Warnings].map((warning) => h(Notice, { tone: 'warning' }, warning)),
   ];
 }
 
@@ -158,7 +171,7 @@ function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly
 export function recoveryButton(volume: VolumeView, project: string | undefined, suffix = ''): Content {
   const { Recovery, LastBackup, Operation } = volume;
   if (!isLost(volume) || Operation !== undefined) return undefined;
-  const look = { right: 'deploy', project, kind: 'primary' } as const;
+  const look = { right: 'deploy', project } as const;
   if (Recovery === 'failover')
     return h(ActionButton<{ readonly force: boolean }>, {
       ...look,

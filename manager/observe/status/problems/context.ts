@@ -17,7 +17,7 @@ export interface ProblemContext {
 }
 
 export interface CountedContext extends Omit<ProblemContext, 'requests'> {
-  /** Counted only if a volume is to be replaced without a command. */
+  /** Counted only if a volume is to be replaced without a command, or a node is draining. */
   readonly usage: CountedNodes | undefined;
 }
 

@@ -3,12 +3,14 @@ import { PROBLEM_KINDS, type Problem } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
 import { isOneOff } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
+import { drainStateOf } from '../../../orchestrator/nodes/drain.ts';
 import { ServiceState } from '../../../orchestrator/service-state.ts';
 import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { usageCount } from '../../../orchestrator/volumes/promises/usage.ts';
 import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
 import { dnsProblems } from './dns.ts';
+import { drainProblemOf } from './drains.ts';
 import { dueJobProblemOf } from './due-jobs.ts';
 import { exposedBackupProblems } from './exposed-backups.ts';
 import { failoverProblems } from './failovers.ts';
@@ -53,10 +55,16 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     yield;
   }
   const hasPromises = Iterator.from(view.volumes.all()).some((volume) => promiseOf(view, volume));
-  const counted = { view, nowMs: context.nowMs, usage: hasPromises ? yield* usageCount(view) : undefined };
+  const isDraining = Iterator.from(view.nodes.all()).some((node) => drainStateOf(view, node) === 'draining');
+  const counted = {
+    view,
+    nowMs: context.nowMs,
+    usage: hasPromises || isDraining ? yield* usageCount(view) : undefined,
+  };
   const found = [
     ...[...view.nodes.all()].flatMap((node) => nodeProblems(counted, node)),
     ...[...view.nodes.all()].flatMap((node) => rebootProblemOf(node) ?? []),
+    ...[...view.nodes.all()].flatMap((node) => drainProblemOf(counted, node) ?? []),
     ...[tunnelProblemOf(view) ?? clearTextProblemOf(view) ?? []].flat(),
     ...overlapProblems(view),
     ...restoredProblems(view),

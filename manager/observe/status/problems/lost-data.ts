@@ -1,14 +1,17 @@
 import { type Absence, absenceOf } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import type { Node } from '#proto/types/objects.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeWordOf } from '../../../orchestrator/nodes/word.ts';
+import { rebuildText, witnessesOf } from '../../../orchestrator/volumes/members.ts';
 import { whyHeldBack, whyRejoined } from '../../../orchestrator/volumes/operations/absences.ts';
 import { obstacleOf } from '../../../orchestrator/volumes/operations/automatic.ts';
 import { groupOf } from '../../../orchestrator/volumes/operations/group.ts';
 import { nodeLossPolicyOf } from '../../../orchestrator/volumes/operations/lost-nodes.ts';
+import { dataLossOf } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { replacesData } from '../../../orchestrator/volumes/operations/operation.ts';
 import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
-import { recoveryCommandOf, recoveryOf } from '../../../orchestrator/volumes/recovery.ts';
+import { recoveryCommandOf, recoveryOf, waysOutOf } from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { type CountedContext, timeText } from './context.ts';
 
@@ -17,9 +20,6 @@ interface Outlook {
   readonly why: string | undefined;
   readonly next: string | undefined;
 }
-
-/** For this long a machine is expected back, and the command that loses writes is named, but not advised. */
-const REBOOT_MS_MAX = 10 * 60_000;
 
 const RETURNS: Readonly<Record<Absence, string>> = {
   ShuttingDown: 'starting the machine',
@@ -33,32 +33,64 @@ export function outlookOf(context: CountedContext, nodeId: NodeId, volumes: read
   const waiting = volumes.filter(({ operation }) => !replacesData(operation?.kind));
   const rejoined = whyRejoined(view, waiting);
   if (rejoined !== undefined) return { why: rejoined, next: `shoal node rm --force ${nodeId}` };
-  const [node, next] = [view.nodes.get(nodeId), recoveryCommandOf(view, volumes)];
-  const absence =
-    node?.status.state === 'down' && waiting.some((each) => whyHeldBack(view, each)) && absenceOf(node);
-  if (absence) {
-    // A second task beside the old one must not be a matter of pasting a line.
-    const start = `ssh ${nodeWordOf(nodeId, node?.description?.hostname)} systemctl start shoal`;
-    const staysAway = nowMs - (node?.status.sinceMs ?? 0) >= REBOOT_MS_MAX;
-    const ofMachine = staysAway ? next : 'shoal node ls';
-    return {
-      why: absenceText(view, absence, waiting),
-      next: absence === 'DaemonStopped' ? start : ofMachine,
-    };
-  }
   const obstacles = waiting.flatMap((volume) => (usage && obstacleOf(view, volume, { usage, nowMs })) ?? []);
-  return {
-    why: (obstacles.find(({ isLasting }) => isLasting) ?? obstacles[0])?.reason,
-    next: adviceOf(context, volumes),
-  };
+  const obstacle = (obstacles.find(({ isLasting }) => isLasting) ?? obstacles[0])?.reason;
+  const left = volumes.filter((volume) => !isUnderWay(context, volume));
+  if (left.length === 0) return { why: obstacle, next: 'shoal volume ls' };
+  const [node, command] = [view.nodes.get(nodeId), lossCommandOf(view, volumes, left)];
+  if (node?.status.state === 'down' && !hasNamesake(view, node))
+    return outlookOfReturn(view, node, left, { command, obstacle });
+  const member = left.find((volume) => isRebuilt(view, volume));
+  // The message of a volume whose directory is missing names all ways on.
+  const rebuild = member && dataLossOf(view, nodeId) && rebuildText(view, member);
+  return { why: obstacle ?? rebuild, next: command ?? (member && `shoal volume reset ${member.id}`) };
 }
 
-/** Advises no command for the volumes that the leader is replacing. `--lost` would include them. */
-function adviceOf(context: CountedContext, volumes: readonly Volume[]): string | undefined {
-  const { view } = context;
-  const left = volumes.filter((volume) => !isUnderWay(context, volume));
-  if (left.length === volumes.length) return recoveryCommandOf(view, volumes);
-  return left.flatMap((volume) => recoveryCommandOf(view, [volume]) ?? [])[0] ?? 'shoal volume ls';
+/**
+ * Advises bringing a node back, and then names the other ways. Neither giving up writes nor a second task beside the old one must
+ * be a matter of pasting a line.
+ */
+function outlookOfReturn(
+  view: StoreView,
+  node: Node,
+  volumes: readonly Volume[],
+  { command, obstacle }: Record<'command' | 'obstacle', string | undefined>,
+): Outlook {
+  const absence = absenceOf(node);
+  const [rebuild] = volumes.flatMap((volume) => rebuildText(view, volume) ?? []);
+  const otherwise = rebuild ?? ((command ?? obstacle) ? undefined : waysOutOf(view, volumes[0] as Volume));
+  const isHeldBack = absence !== undefined && volumes.some((each) => whyHeldBack(view, each));
+  const why = [
+    intactText(view, absence, volumes),
+    command && `. ${lossText(view, command, volumes, absence)}`,
+    otherwise && `. If the node is gone for good, ${otherwise}`,
+    obstacle && !isHeldBack ? `; ${obstacle}` : '',
+  ].join('');
+  // A daemon that hangs counts as started.
+  const start = `ssh ${nodeWordOf(node.id, node.description?.hostname)} systemctl ${absence ? 'start' : 'restart'} shoal`;
+  return { why, next: absence === 'LeavingSwarm' ? 'shoal node ls' : start };
+}
+
+/** A machine that was set up anew joins as another node, often with the name that it had. */
+export function hasNamesake({ nodes }: StoreView, { description }: Node): boolean {
+  return Iterator.from(nodes.all()).some(
+    (other) => other.status.state === 'ready' && other.description?.hostname === description?.hostname,
+  );
+}
+
+function isRebuilt(view: StoreView, volume: Volume): boolean {
+  return witnessesOf(view, volume).length > 0;
+}
+
+/** Returns the command that continues from copies. `--lost` would include members, and the volumes that the leader is replacing. */
+function lossCommandOf(
+  view: StoreView,
+  volumes: readonly Volume[],
+  left: readonly Volume[],
+): string | undefined {
+  const copied = left.filter((volume) => !isRebuilt(view, volume));
+  if (copied.length === volumes.length) return recoveryCommandOf(view, volumes);
+  return copied.flatMap((volume) => recoveryCommandOf(view, [volume]) ?? [])[0];
 }
 
 /** Whether a volume is being replaced, follows another volume of its task, or is about to fail over. */
@@ -70,13 +102,20 @@ function isUnderWay({ view, nowMs, usage }: CountedContext, volume: Volume): boo
   return obstacleOf(view, volume, { usage, nowMs })?.isLasting === false;
 }
 
-function absenceText(view: StoreView, absence: Absence, volumes: readonly Volume[]): string {
+function intactText(view: StoreView, absence: Absence | undefined, volumes: readonly Volume[]): string {
+  if (absence === undefined) return 'starting the machine or its daemon loses nothing';
   const held = volumes.some((volume) => promiseOf(view, volume)) ? ', so the failover is held back' : '';
-  const intact = `the node has announced its absence and has all writes${held}: ${RETURNS[absence]} loses nothing`;
-  const command = recoveryCommandOf(view, volumes);
-  if (command === undefined) return intact;
+  return `the node has announced its absence and has all writes${held}: ${RETURNS[absence]} loses nothing`;
+}
+
+function lossText(
+  view: StoreView,
+  command: string,
+  volumes: readonly Volume[],
+  absence: Absence | undefined,
+): string {
   const sinceMs = Math.min(...volumes.flatMap((volume) => recoveryOf(view, volume)?.atMs ?? []));
-  const caution =
-    absence === 'DaemonStopped' ? '; the old tasks may still run, so switch the machine off first' : '';
-  return `${intact}. "${command}" continues without it, and loses the writes since ${timeText(sinceMs)}${caution}`;
+  const mayRun = absence === undefined || absence === 'DaemonStopped';
+  const caution = mayRun ? '; the old tasks may still run, so switch the machine off first' : '';
+  return `"${command}" continues without it, and loses the writes since ${timeText(sinceMs)}${caution}`;
 }

@@ -12,13 +12,14 @@ import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
 import { carriesTraffic, requiresTunnel } from '#proto/types/wireguard.ts';
 import { barringConditions, isBarring } from '#scheduler/conditions.ts';
+import { drainStateOf } from '../../../orchestrator/nodes/drain.ts';
 import { encryptedNetworks, firstObstacle } from '../../../orchestrator/nodes/wireguard.ts';
 import { nodeWordOf } from '../../../orchestrator/nodes/word.ts';
 import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { type CountedContext, nodeKey, passingKey } from './context.ts';
-import { outlookOf } from './lost-data.ts';
+import { hasNamesake, outlookOf } from './lost-data.ts';
 
 const ABSENCE_TEXTS: Readonly<Record<Absence, { readonly going: string; readonly gone: string }>> = {
   ShuttingDown: { going: 'is shutting down', gone: 'it was shut down' },
@@ -31,7 +32,7 @@ export function nodeProblems(context: CountedContext, node: Node): Problem[] {
   const subject: ProblemSubject = { type: 'node', name: node.description?.hostname || node.id };
   if (isRebooting(node)) return [];
   const conditions = conditionsIn(node.description?.engine.labels, 'ready');
-  const absence = absenceProblemOf(node, subject);
+  const absence = absenceProblemOf(context.view, node, subject);
   if (absence === undefined && node.status.state === 'down') return [];
   const isFull = conditions.some(({ kind }) => kind === ConditionKind.DiskFull);
   const shown = conditions.filter(
@@ -66,19 +67,16 @@ function withLosses(context: CountedContext, node: Node, problem: Problem): Prob
   };
 }
 
-/** A machine that was set up anew joins as another node, often with the name that it had. */
-function withNamesake({ nodes }: StoreView, { id, description }: Node, problem: Problem): Problem {
-  const isNamesake = (other: Node): boolean =>
-    other.status.state === 'ready' && other.description?.hostname === description?.hostname;
-  if (!Iterator.from(nodes.all()).some(isNamesake)) return problem;
+function withNamesake(view: StoreView, node: Node, problem: Problem): Problem {
+  if (!hasNamesake(view, node)) return problem;
   const summary = `the former node ${problem.subject.name} is down, and another has its name`;
-  return { ...problem, summary, next: `shoal node rm --force ${id}` };
+  return { ...problem, summary, next: `shoal node rm --force ${node.id}` };
 }
 
 /** A drained worker may be switched off. */
-function absenceProblemOf(node: Node, subject: ProblemSubject): Problem | undefined {
-  const { id, spec, status, manager } = node;
-  if (spec.availability === 'drain' && manager === undefined) return undefined;
+function absenceProblemOf(view: StoreView, node: Node, subject: ProblemSubject): Problem | undefined {
+  const { id, status, manager } = node;
+  if (manager === undefined && drainStateOf(view, node) === 'drained') return undefined;
   const { name } = subject;
   const common = { key: nodeKey(id), level: 'warning', subject } as const;
   const absence = absenceOf(node);

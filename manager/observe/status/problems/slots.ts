@@ -23,6 +23,7 @@ import {
 import { servicesOfStack, stackOf } from '../../../orchestrator/stacks.ts';
 import { decideRestart } from '../../../orchestrator/succession.ts';
 import { isReplaceable } from '../../../orchestrator/update-progress.ts';
+import { waitForNewerMembers } from '../../../orchestrator/volumes/members.ts';
 import { dueKey } from './due-jobs.ts';
 import { obstacleKeyOf } from './nodes.ts';
 import { oomReasonOf } from './oom-kills.ts';
@@ -131,6 +132,7 @@ function patienceMsOf(state: ServiceState, slot: Slot, task: Task, nowMs: number
   const { updateDeadlineMs } = settingsOf(service.spec);
   if (isActive(task) && !isUnplaced(task)) return updateDeadlineMs;
   if (state.volumesOf(slot.key).some(({ operation }) => operation !== undefined)) return updateDeadlineMs;
+  if (isActive(task) && waitForNewerMembers(view, task, nowMs) !== undefined) return updateDeadlineMs;
   const wait = waitOfFirstTasks(view, service, { nowMs });
   if (wait === undefined || wait.failure !== undefined) return PLACEMENT_MS_MAX;
   return wait.isProgressing ? Number.POSITIVE_INFINITY : updateDeadlineMs;

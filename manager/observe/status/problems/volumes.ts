@@ -7,6 +7,7 @@ import { isRebooting } from '#proto/types/reboot.ts';
 import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
+import { memberNameOf } from '../../../orchestrator/volumes/members.ts';
 import { whyHeldBack } from '../../../orchestrator/volumes/operations/absences.ts';
 import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
 import { hasLiveData, whyNotLoaded } from '../../../orchestrator/volumes/operations/begin.ts';
@@ -78,7 +79,9 @@ function lossOf(context: CountedContext, volume: Volume): Fault | undefined {
   const absence = State === 'missing' ? `its directory on ${node} is missing` : `its node ${node} is down`;
   const loss = hasFailedDisk(view, data.nodeId) ? `the disk of its node ${node} has failed` : absence;
   const { why = Message, next = `shoal volume inspect ${id}` } = outlookOf(context, data.nodeId, [volume]);
-  const effect = waiting.length > 0 ? `, so no task of ${waiting.join(', ')} can start` : '';
+  const member = memberNameOf(view, volume);
+  const stuck = member ? `${member} cannot` : `no task of ${waiting.join(', ')} can`;
+  const effect = waiting.length > 0 ? `, so ${stuck} start` : '';
   return {
     ...{ key: `data/${id}`, kind: 'volume-lost', level: waiting.length > 0 ? 'error' : 'warning' },
     summary: `volume ${id}: ${loss}${effect} (${recoveryText(view, volume, nowMs)})`,

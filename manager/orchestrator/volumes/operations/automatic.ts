@@ -49,6 +49,8 @@ interface Obstacle {
   readonly reason: string;
   /** Nothing will happen until a user changes something. */
   readonly isLasting: boolean;
+  /** The end of a delay. For a move, this is the time of the next attempt after a failure. */
+  readonly untilMs: number | undefined;
 }
 
 /**
@@ -58,7 +60,8 @@ interface Obstacle {
 export function obstacleOf(view: StoreView, volume: Volume, context: OperationContext): Obstacle | undefined {
   const decision = decide(view, volume, { ...context, transfers: new Transfers(view) });
   if (decision === undefined || decision.kind === 'begin') return undefined;
-  return { reason: decision.reason, isLasting: decision.kind === 'blocked' };
+  const untilMs = decision.kind === 'wait' ? decision.untilMs : undefined;
+  return { reason: decision.reason, isLasting: decision.kind === 'blocked', untilMs };
 }
 
 /** Whether a change anywhere in the cluster, such as freed memory, may let an operation on this volume begin. */

@@ -18,6 +18,7 @@ import { type CronExpression, parseCron } from '../../schedules/cron.ts';
 import { nextTime } from '../../schedules/next-time.ts';
 import { ServiceState } from '../../service-state.ts';
 import { hasFinished, lastStartMsOf } from '../../stops.ts';
+import { otherMembersVolumesOf } from '../members.ts';
 import { backupGroupOf, hasData, type Placed, startBackup, whyNoBackup, whyNotLoaded } from './begin.ts';
 import { failed, outcomeOf, put, retryAtMs, settingLabelsOf, type VolumeRow } from './operation.ts';
 import { backoffOf } from './pauses.ts';
@@ -33,6 +34,8 @@ const FIRST_PAUSED_MS = 5 * MINUTE_MS;
 const DUMP_AFTER_START_MS = 5 * MINUTE_MS;
 /** A node begins no scheduled backup while this many of its volumes are being backed up. */
 const BACKUPS_PER_NODE_MAX = 2;
+/** A member whose backup hangs must not keep the others from theirs. */
+const MEMBER_WAIT_MS_MAX = 10 * MINUTE_MS;
 /** If `sinceMs` is further in the future than this, it was written with a wrong clock. */
 const AHEAD_MS_MAX = 24 * 3_600_000;
 
@@ -155,6 +158,8 @@ function planDue(pass: Pass, volume: Placed): Plan {
   const refusal = whyNoBackup(view, volume);
   if (refusal !== undefined) return { changes: [put(refused(pass, handled(volume, nowMs), refusal))] };
   if (backupsOn(pass, volume.data.nodeId) >= BACKUPS_PER_NODE_MAX) return EMPTY_PLAN;
+  const turnMs = turnAtMs(pass, volume);
+  if (turnMs > nowMs) return waitUntil(turnMs);
   const joins = (other: Placed): boolean =>
     other.operation === undefined &&
     !planned.has(other.id) &&
@@ -164,6 +169,17 @@ function planDue(pass: Pass, volume: Placed): Plan {
   const due = backupGroupOf(view, volume).filter(joins);
   const rows = due.map((each) => handled(each, nowMs));
   return indivisible(startBackup(view, rows, scheduled(nowMs)));
+}
+
+/**
+ * Returns until when a backup waits for another member's backup to take its copy. A restore starts members by the times at which
+ * their backups began, so that must be the order of their data. Nor do two members pause at once.
+ */
+function turnAtMs({ view, nowMs, planned }: Pass, { id }: Volume): number {
+  const copying = otherMembersVolumesOf(view, id)
+    .flatMap((other) => (planned.get(other.id) ?? other).operation ?? [])
+    .filter(({ kind, step, startedAtMs }) => kind === 'backup' && step !== 'upload' && startedAtMs <= nowMs);
+  return Math.max(0, ...copying.map(({ startedAtMs }) => startedAtMs + MEMBER_WAIT_MS_MAX));
 }
 
 function scheduled(nowMs: number): Parameters<typeof startBackup>[2] {

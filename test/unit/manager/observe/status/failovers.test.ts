@@ -223,7 +223,7 @@ test('absence: a restart of the daemon raises no alert, and a long stop says wha
 });
 
 for (const kind of ['ShuttingDown', 'LeavingSwarm'])
-  test(`absence: after ${kind}, the next command continues from the copy, or with the rejoined machine`, (t) => {
+  test(`absence: after ${kind}, the next command loses nothing, however long the node stays away`, (t) => {
     const pair = new Pair().add('db', [DATA]);
     pair.stall('copy');
     pair.condition('a', kind);
@@ -233,10 +233,10 @@ for (const kind of ['ShuttingDown', 'LeavingSwarm'])
     );
     pair.lose('a');
     t.regex(pair.problems('node-down')[0]?.cause ?? '', /held back.*loses nothing/);
-    t.like(pair.problems('node-down'), [{ next: 'shoal node ls' }]);
     t.true(pair.alertsAfter(2 * MINUTE_MS).includes('volume-lost'));
     pair.advance(600_000);
-    t.like(pair.problems('node-down'), [{ next: 'shoal volume failover data' }]);
+    const next = kind === 'LeavingSwarm' ? 'shoal node ls' : 'ssh a systemctl start shoal';
+    t.like(pair.problems('node-down'), [{ next }]);
     pair.folder('data', 'c', { ...pair.volume('data').copies[0]?.folder, sizeBytes: 1 });
     for (const each of ['node-down', 'volume-lost'] as const)
       t.like(pair.problems(each), [{ next: 'shoal node rm --force a' }]);

@@ -11,22 +11,25 @@ function problemsOf({ view, nowMs }: OperatedCluster) {
   return findProblems({ view, nowMs });
 }
 
-test('status: a lost node names each volume, what is left of it, and the one command that continues', (t) => {
+test('status: a lost node names each volume, what is left of it, the way without loss, and then the one command that continues', (t) => {
   const cluster = new OperatedCluster();
   cluster.database(['data', 'logs', 'wal'], REPOSITORY);
   const atMs = cluster.nowMs - 180 * MINUTE_MS;
   cluster.changeVolume('wal', () => ({ lastBackup: { id: 'abc', atMs, sizeBytes: 1 } }));
   cluster.lose('a');
   const lost = () => problemsOf(cluster).find(({ kind }) => kind === 'node-down');
-  t.is(lost()?.next, 'shoal volume restore --lost');
+  t.is(lost()?.next, 'ssh a systemctl restart shoal');
+  t.regex(lost()?.cause ?? '', /daemon loses nothing. "shoal volume restore --lost" .* loses the writes/);
   cluster.changeVolume('data', () => ({
     standby: { id: 1, nodeId: 'b' as never, atMs: cluster.nowMs - 40_000 },
   }));
-  t.is(lost()?.next, 'shoal volume failover --lost');
+  t.regex(lost()?.cause ?? '', /loses nothing. "shoal volume failover --lost"/);
   t.regex(
     lost()?.cause ?? '',
     /data \(standby copy on b, 40 seconds old\).*logs \(no backup\).*wal \(backup, 3 hours old\)/,
   );
+  cluster.node('anew', {}, { description: cluster.view.nodes.get('a' as never)?.description as never });
+  t.is(lost()?.next, 'shoal volume failover --lost', 'a machine that was set up anew cannot be started');
 });
 
 test('status: data without a backup is named, and is no problem', (t) => {
@@ -66,10 +69,10 @@ test('status: no failover is advised while one is under way, although another vo
   cluster.stall('copy', 'finish');
   cluster.lose('a');
   t.is(cluster.volume('data').operation?.kind, 'failover');
-  const next = () => problemsOf(cluster).find(({ kind }) => kind === 'node-down')?.next;
-  t.is(next(), 'shoal volume ls');
+  const cause = () => problemsOf(cluster).find(({ kind }) => kind === 'node-down')?.cause ?? '';
+  t.notRegex(cause(), /shoal volume failover/);
   cluster.changeVolume('files', () => ({ standby: { id: 1, nodeId: 'b' as never, atMs: cluster.nowMs } }));
-  t.is(next(), 'shoal volume failover files');
+  t.regex(cause(), /"shoal volume failover files"/);
 });
 
 test('status: the only age of a failed backup is that of the last good one', (t) => {

@@ -55,19 +55,6 @@ test('restore plan: a volume takes those of its pause along, unless it is to go 
   });
 });
 
-test('restore plan: warns if the members of a database get backups of different times', (t) => {
-  const cluster = shop();
-  for (const name of ['kv1', 'kv2']) {
-    const mounts = [mount(name, REPOSITORY)];
-    const container = { image: 'etcd', env: ['PEERS=kv1:2380,kv2:2380'], mounts };
-    cluster.service(name, { ...OF_SHOP, task: { container } });
-    cluster.settle();
-  }
-  const warningsOf = (wish: RestoreWish) => plan(cluster, wish, 'data wal', 'files', 'kv1', 'kv2').warnings;
-  t.regex(warningsOf({ Stack: 'shop' }), /^kv1, kv2 are database members/);
-  t.is(warningsOf({ Volumes: ['data', 'files'] }), '');
-});
-
 test('restore plan: names excluded files, unless a dump makes up for them', (t) => {
   const excluding = { 'shoal.backup.exclude': '/media,*.tmp' };
   const warningsOf = (labels: object) => plan(shop(labels), { Volumes: ['wal'] }, 'data wal').warnings;
