@@ -229,7 +229,7 @@ async function shownInConsole(t: ExecutionContext, { cluster }: Shop): Promise<v
   const { page, visit } = await openAsAdministrator(browser, cluster.node('m1'));
   await visit('/volumes/shop_data');
   await page.getByText('Restore last worked').waitFor();
-  t.regex((await page.getByRole('main').textContent()) ?? '', /took \w+, with a check.*was not restored/s);
+  t.regex((await page.getByRole('main').textContent()) ?? '', /took \w+.*was not restored/s);
   await page.getByRole('button', { name: 'Restore' }).first().click();
   await page.getByText(/Volume shop_data gets backup \w+\. The tasks of shop_db stop/).waitFor();
 }

@@ -87,7 +87,11 @@ test.serial(
       const folder = join(servers.sftpRoot, 'home/shop');
 
       renameSync(folder, `${folder}-away`);
-      await checkAllMissing(t, cluster);
+      const { code, out } = await cluster.tryShoal('m1', ['backup', 'verify']);
+      t.is(code, 1);
+      t.regex(out, /THE LAST CHECK FAILED: m1 finds no repository/);
+      t.notRegex(out, /DAMAGED/);
+      t.truthy((await cluster.get<VolumeView>('m1', '/shoal/volumes/shop_data')).LastBackup);
       renameSync(`${folder}-away`, folder);
       await cluster.shoal('m1', ['backup', 'verify']);
 

@@ -55,10 +55,6 @@ export function repositoryOf({ Settings }: VolumeView): string | undefined {
   return Settings['shoal.backup.repository'];
 }
 
-export function hasFailedBackup({ Outcomes }: VolumeView): boolean {
-  return Outcomes.some((outcome) => outcome.Kind === 'backup' && outcome.Error !== undefined);
-}
-
 export function outcomeState(outcome: OutcomeView): State {
   return outcome.Error === undefined
     ? { tone: 'done', text: 'completed' }
