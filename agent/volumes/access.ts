@@ -3,8 +3,8 @@ import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/ass
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import { DATA } from '../core/files/volume-state.ts';
 import type { VolumeContainer, VolumeDisk } from './disk.ts';
-import { lostData, whyBehindStandby } from './plan/admission.ts';
-import { hasData } from './plan/next-change.ts';
+import { lostData, outdatedData } from './plan/admission.ts';
+import { hasData, isOutdated } from './plan/next-change.ts';
 
 const NAMES_SHOWN_MAX = 5;
 
@@ -21,8 +21,7 @@ export async function readableData(
   if (data === undefined) throw refused(`volume ${name} has no data that tasks follow`);
   const [local, path] = [await disk.read(name), disk.dataPath(name)];
   if (!hasData(local, data.stamp)) throw refused(lostData(name, data, local, path));
-  const behind = whyBehindStandby(volume, local);
-  if (behind !== undefined) throw refused(behind);
+  if (isOutdated({ volume, local })) throw refused(outdatedData(name));
   const mountPoint = local.folder?.mountPoint;
   if (mountPoint?.includes(`/${name}/${DATA}/`))
     throw refused(

@@ -1,6 +1,12 @@
 import type { TaskId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import type { AsideFolder, VolumeBackup, VolumeOperation, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type {
+  AsideFolder,
+  VolumeBackup,
+  VolumeOperation,
+  VolumeStamp,
+  WriteMark,
+} from '#proto/types/volumes/volume.ts';
 import type { VolumeClaim } from '../core/files/volume-claims.ts';
 import type { FolderState } from '../core/files/volume-state.ts';
 
@@ -27,6 +33,8 @@ export interface LocalFolder extends FolderState {
 export interface Staging extends Pick<VolumeOperation, 'id' | 'kind' | 'stamp'> {
   /** It has all files of the generation `stamp`, synced. After the commit it may be the only copy. */
   readonly isComplete: boolean;
+  /** The mark of the data when the files of a scratch folder were read. */
+  readonly mark?: WriteMark;
   /** The backup that was restored into it. */
   readonly backup?: VolumeBackup;
   /** See `OperationStatus`. */
@@ -62,6 +70,7 @@ export interface VolumeDisk {
 
   /** Stamps the folder. If there is none, creates it with these labels, unless a plugin has a volume of that name. */
   stamp(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void>;
+  mark(name: string, mark: WriteMark): Promise<void>;
   /** Turns the folder into an aside. `untilMs` is only recorded. */
   setAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void>;
   /** Deletes the folder, if there is one. Containers that still mount it can no longer start. */

@@ -6,11 +6,11 @@ import type { TaskId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
-import type { AsideFolder, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { AsideFolder, VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import type { CoreModules } from '../core/core-modules.ts';
 import type { EngineEvent } from '../core/events.ts';
 import type { VolumeClaim } from '../core/files/volume-claims.ts';
-import { writeStamp } from '../core/files/volume-state.ts';
+import { writeMark, writeStamp } from '../core/files/volume-state.ts';
 import { newVolumeRecord, type VolumeRecord } from '../core/files/volumes.ts';
 import { syncToDisk } from '../core/linux/files/durable.ts';
 import { exchangePaths } from '../core/linux/files/exchange.ts';
@@ -112,6 +112,10 @@ export class EngineDisk implements VolumeDisk {
     await syncToDisk(dirname(folder));
     await writeStamp(folder, stamp);
     if (aside !== undefined) this.#volumes.putRecord(record);
+  }
+
+  mark(name: string, mark: WriteMark): Promise<void> {
+    return writeMark(this.#volumes.folders.of(name), mark);
   }
 
   async setAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {

@@ -54,7 +54,7 @@ export class NodeVolumes implements AsyncDisposable {
       ...modules,
       collect: () => this.#collect(),
       isExpected,
-      isAwaited: () => isHeldBack(this.#assigned),
+      isAwaited: () => isAwaited(this.#assigned),
     });
     const reconcile = (name: string): void => void this.#reconcile(name);
     this.#sizes = new VolumeSizes({
@@ -82,7 +82,7 @@ export class NodeVolumes implements AsyncDisposable {
           void this.#reconcile(name);
     }
     // Complete assignments come with a new `self`. Their manager may have been upgraded or restored from a backup.
-    if (before?.self !== assigned.self || (isHeldBack(assigned) && !isHeldBack(before)))
+    if (before?.self !== assigned.self || (isAwaited(assigned) && !isAwaited(before)))
       this.#reporter.repeat();
     this.changes.notify();
   }
@@ -213,11 +213,16 @@ export class NodeVolumes implements AsyncDisposable {
   }
 }
 
-function isHeldBack(assigned: NodeAssignments | undefined): boolean {
-  return (
-    assigned?.volumes.values().some(({ data }) => data?.isHeldBack && data.nodeId === assigned.self.nodeId) ??
-    false
-  );
+/** Whether the managers wait for a report of this node, even one that has not changed. */
+function isAwaited(assigned: NodeAssignments | undefined): boolean {
+  if (assigned === undefined) return false;
+  const { nodeId } = assigned.self;
+  return assigned.volumes
+    .values()
+    .some(
+      ({ data, standby }) =>
+        (data?.isHeldBack && data.nodeId === nodeId) || (standby?.isAwaited && standby.nodeId === nodeId),
+    );
 }
 
 /** Lets any number of callers wait for the next change of something that they then read again. */

@@ -4,13 +4,14 @@ import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
+import { isOlder } from '#proto/types/volumes/copies.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { type OperationStep, STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { OperationStatus } from '#proto/types/volumes/volume.ts';
 import { namesOf, readableData } from './access.ts';
 import type { LocalVolume, StagingPaths, VolumeDisk } from './disk.ts';
-import { replacementObstacle } from './plan/admission.ts';
-import { hasData, isOlder, isStagedFor } from './plan/next-change.ts';
+import { replacementObstacle, standbyFaultOf } from './plan/admission.ts';
+import { hasData, isStagedFor } from './plan/next-change.ts';
 import { PauseOverrunError, type StepJob, type StepResult, type StepRunner } from './step-runner.ts';
 
 export type StepRunners = Readonly<
@@ -71,7 +72,9 @@ export class StepRun implements AsyncDisposable {
     const { log, onEnd } = this.#modules;
     const { kind, step } = this.#operation;
     try {
-      const { backup, pauseMs, asOfMs, hostname, isInterrupted } = await this.#perform(this.#aborting.signal);
+      const { backup, pauseMs, asOfMs, hostname, isInterrupted, mark } = await this.#perform(
+        this.#aborting.signal,
+      );
       this.#status = {
         ...this.#status,
         isDone: true,
@@ -80,6 +83,7 @@ export class StepRun implements AsyncDisposable {
         ...(asOfMs !== undefined && { asOfMs }),
         ...(hostname && { hostname }),
         ...(isInterrupted && { isInterrupted }),
+        ...(mark && { mark }),
       };
     } catch (err) {
       if (this.#aborting.signal.aborted) return;
@@ -116,12 +120,16 @@ export class StepRun implements AsyncDisposable {
     const name = this.#volume.id;
     const { id, kind, step, stamp } = this.#operation;
     await readableData(this.#volume, this.#operation, disk);
-    if (step === 'upload' && isStagedFor(await disk.read(name), this.#operation))
-      return await this.#callRunner({ ...disk.stagingPaths(name), isStaged: true }, signal);
+    const local = await disk.read(name);
+    const isStaged = step === 'upload' && isStagedFor(local, this.#operation);
+    const { mark } = (isStaged ? local.staging : local.folder) ?? {};
+    const record = mark && { mark };
+    if (isStaged)
+      return { ...(await this.#callRunner({ ...disk.stagingPaths(name), isStaged }, signal)), ...record };
     const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
     signal.throwIfAborted();
-    if (STEPS[step].completesStaging) await disk.completeStaging(name, { id, kind, stamp });
-    return result;
+    if (STEPS[step].completesStaging) await disk.completeStaging(name, { id, kind, stamp, ...record });
+    return { ...result, ...record };
   }
 
   /** Changes nothing, because the lost node may return. Managers that were restored may know only of an earlier copy. */
@@ -130,9 +138,10 @@ export class StepRun implements AsyncDisposable {
     const name = this.#volume.id;
     const { standby: wanted, stamp } = this.#operation;
     const local = await disk.read(name);
-    if (local.standby?.stamp.uid !== stamp.uid || local.standby.id < (wanted?.id ?? 0))
+    const fault = standbyFaultOf(local, stamp, wanted);
+    if (fault !== undefined)
       throw refused(
-        `the standby copy of volume ${name} is missing from ${disk.stagingPaths(name).standbyPath}: put it back, or restore or reset the volume`,
+        `the standby copy of volume ${name} is ${fault} ${disk.stagingPaths(name).standbyPath}: put it back, or restore or reset the volume`,
       );
     const obstacle = replacementObstacle(name, local);
     if (obstacle !== undefined) throw refused(obstacle);
@@ -147,18 +156,29 @@ export class StepRun implements AsyncDisposable {
   async #receive(signal: AbortSignal): Promise<StepResult> {
     const { disk } = this.#modules;
     const name = this.#volume.id;
-    const { id, kind, step, stamp } = this.#operation;
+    const { id, kind, step, stamp, standby } = this.#operation;
     const local = await disk.read(name);
     // A complete folder never changes again: the managers may have committed it already.
     if (isStagedFor(local, this.#operation)) return local.staging ?? {};
     const obstacle = replacementObstacle(name, local);
     if (obstacle !== undefined) throw refused(obstacle);
+    if (isOlder(standby?.mark, local.standby?.mark))
+      throw refused(
+        `the standby copy of volume ${name} is newer than the data, and stays: see "shoal status"`,
+      );
     this.#requireNoPlainWriters(local);
     if (!STEPS[step].holdsTasks) await this.#fetchImages(signal);
     const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
     signal.throwIfAborted();
     this.#requireNoPlainWriters(local);
-    if (STEPS[step].completesStaging) await disk.completeStaging(name, { id, kind, stamp, ...result });
+    if (STEPS[step].completesStaging)
+      await disk.completeStaging(name, {
+        id,
+        kind,
+        stamp,
+        ...(standby?.mark && { mark: standby.mark }),
+        ...result,
+      });
     return result;
   }
 

@@ -33,6 +33,6 @@ export class PauseOverrunError extends ShoalError {}
 
 export type StepResult = Pick<
   OperationStatus,
-  'backup' | 'pauseMs' | 'asOfMs' | 'hostname' | 'isInterrupted'
+  'backup' | 'pauseMs' | 'asOfMs' | 'hostname' | 'isInterrupted' | 'mark'
 > &
   Pick<Staging, 'takesAside'>;

@@ -1,11 +1,14 @@
 import { Coalescer } from '#proto/base/coalescer.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
-import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
-import type { LocalVolume } from './disk.ts';
+import type { AssignedOperation, AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
+import type { LocalVolume, VolumeContainer } from './disk.ts';
+import { Marker } from './marker.ts';
 import {
   expiringAsides,
   type FolderChange,
+  hasCurrentData,
   hasUnexplainedStaging,
   isOutdated,
   nextChange,
@@ -20,6 +23,8 @@ export interface KeeperModules extends StepModules {
   readonly assigned: () => Pick<NodeAssignments, 'self' | 'volumes'>;
   /** Stops the tasks on this node that are bound to the volume. */
   readonly stopTasks: (volume: AssignedVolume, signal: AbortSignal) => Promise<void>;
+  /** Absent where only tasks have containers, and all are bound. */
+  readonly containers?: Readonly<Record<'restart' | 'stop', (id: string) => Promise<void>>>;
   readonly onProgress: () => void;
   /** Called after each pass. */
   readonly onReconciled: () => void;
@@ -41,6 +46,9 @@ export class VolumeKeeper implements AsyncDisposable {
   readonly #modules: KeeperModules;
   readonly #passes = new Coalescer(() => this.#pass());
   readonly #stopping = new AbortController();
+  readonly #marker: Marker;
+  /** The containers that still read a folder that was set aside. */
+  #staleReaders: VolumeContainer[] = [];
   #local: LocalVolume | undefined;
   #step: StepRun | undefined;
   #failure: string | undefined;
@@ -51,11 +59,13 @@ export class VolumeKeeper implements AsyncDisposable {
   constructor(name: string, modules: KeeperModules) {
     this.#name = name;
     this.#modules = modules;
+    this.#marker = new Marker(name, modules);
   }
 
   /** Resolves after a pass that began after this call. Never rejects: a failed pass is repeated later. */
   reconcile(): Promise<void> {
     this.#isPassDue = true;
+    this.#marker.noteWriters();
     return this.#passes.run();
   }
 
@@ -100,11 +110,14 @@ export class VolumeKeeper implements AsyncDisposable {
     if (this.#stopping.signal.aborted) return;
     const { clock, log, onReconciled } = this.#modules;
     this.#cancelTimer?.();
-    let againMs: number | undefined = RETRY_MS;
+    let againMs = RETRY_MS;
     try {
-      const facts = await this.#changeFolders();
+      const changed = await this.#changeFolders();
+      this.#maybeRenewReaders(changed);
+      const facts = await this.#marker.maybeAdvance(changed, this.#beginsCopy(changed));
+      this.#local = facts.local;
       this.#maybeBeginStep(facts);
-      againMs = await this.#expire(facts);
+      againMs = Math.min(await this.#expire(facts), this.#marker.waitMs);
       this.#failure = undefined;
     } catch (err) {
       if (this.#failure !== messageOf(err))
@@ -113,7 +126,7 @@ export class VolumeKeeper implements AsyncDisposable {
       // An unreadable folder must not hold up the reports of the others.
       this.#local ??= { asides: [] };
     }
-    if (againMs !== undefined) this.#cancelTimer = clock.timer(againMs, () => void this.reconcile());
+    if (Number.isFinite(againMs)) this.#cancelTimer = clock.timer(againMs, () => void this.reconcile());
     onReconciled();
   }
 
@@ -192,6 +205,22 @@ export class VolumeKeeper implements AsyncDisposable {
     const sinceMs = clock.wallMs();
     const expiry = isCopied && !this.#isInUse() ? { untilMs: sinceMs + COPY_KEPT_MS } : {};
     await disk.setAside(this.#name, { generation, sinceMs, ...expiry, ...(lossId && { lossId }) });
+    this.#staleReaders = disk.containers(this.#name).filter(({ isRunning, writes }) => isRunning && !writes);
+  }
+
+  /** Restarts readers with the new data, or stops them if that is on another node. A task that is not bound may keep its node's files. */
+  #maybeRenewReaders(facts: VolumeFacts): void {
+    const { containers, log } = this.#modules;
+    const isHere = facts.volume?.data?.nodeId === facts.self;
+    if (isHere && !hasCurrentData(facts)) return;
+    for (const { id, name: container, taskId } of this.#staleReaders.splice(0)) {
+      if (!isHere && taskId !== undefined) continue;
+      const fields = { volume: this.#name, container, action: isHere ? 'restart' : 'stop' } as const;
+      log.warn('a container reads the former files of a volume', fields);
+      void containers?.[fields.action](id).catch((err: unknown) =>
+        log.warn('cannot take the former files of a volume from a container', { ...fields, err }),
+      );
+    }
   }
 
   /** Reads the folder again, because a task may have written to it while it stopped. */
@@ -206,18 +235,30 @@ export class VolumeKeeper implements AsyncDisposable {
     return this.#modules.disk.containers(this.#name).some(({ isRunning }) => isRunning);
   }
 
-  #maybeBeginStep(facts: VolumeFacts): void {
+  /** Returns the operation whose step may begin now. A copy of data that may be old must wait, like the tasks. */
+  #dueOperation(facts: VolumeFacts): AssignedOperation | undefined {
     const operation = ownOperation(facts);
-    if (this.#step !== undefined || facts.volume === undefined) return;
-    if (operation === undefined || operation.step === 'stop') return;
+    if (this.#step !== undefined || operation === undefined || operation.step === 'stop') return undefined;
+    return facts.volume?.standby?.isAwaited && STEPS[operation.step].work === 'read' ? undefined : operation;
+  }
+
+  /** Whether the next step fixes the moment of a standby copy or a backup. */
+  #beginsCopy(facts: VolumeFacts): boolean {
+    const { work, completesStaging, isFinal } = STEPS[this.#dueOperation(facts)?.step ?? 'stop'];
+    return work === 'read' && Boolean(completesStaging ?? isFinal);
+  }
+
+  #maybeBeginStep(facts: VolumeFacts): void {
+    const operation = this.#dueOperation(facts);
+    if (operation === undefined || facts.volume === undefined) return;
     this.#step = new StepRun(facts.volume, operation, {
       ...this.#modules,
       onEnd: () => void this.reconcile(),
     });
   }
 
-  /** Deletes the asides that have expired. Returns the time until the next pass, if something waits for a time. */
-  async #expire(facts: VolumeFacts): Promise<number | undefined> {
+  /** Deletes the asides that have expired. Returns the time until the next pass; Infinity if nothing waits for a time. */
+  async #expire(facts: VolumeFacts): Promise<number> {
     const { disk, clock, log } = this.#modules;
     const waitsMs = this.#unexplainedSinceMs === undefined ? [] : [UNEXPLAINED_STAGING_MS];
     for (const aside of expiringAsides(facts)) {
@@ -229,6 +270,6 @@ export class VolumeKeeper implements AsyncDisposable {
       });
       this.#local = await disk.read(this.#name);
     }
-    return waitsMs.length === 0 ? undefined : Math.min(...waitsMs);
+    return Math.min(...waitsMs);
   }
 }

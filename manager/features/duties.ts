@@ -17,6 +17,7 @@ import { providerOf } from '../ingress/dns/login.ts';
 import { servesRoutes } from '../ingress/dns/probe.ts';
 import { afterTrial } from '../leader/after-trial.ts';
 import { ClockSteps } from '../leader/clock-steps.ts';
+import { ColdStarts } from '../leader/cold-starts.ts';
 import { runDuty } from '../leader/duty.ts';
 import { type LeaderInput, LeaderLoop } from '../leader/loop.ts';
 import { MemoryEstimator } from '../leader/memory-estimator.ts';
@@ -55,11 +56,14 @@ export function leadWhenElected(manager: LeaderDutyModules, given: LeaderModules
   const { consensus } = manager;
   let term: AbortController | undefined;
   let working: Promise<unknown> = Promise.resolve();
-  const follow = ({ leading }: Leadership): void => {
+  const coldStarts = new ColdStarts(manager.store.clock);
+  const follow = (leadership: Leadership): void => {
+    const [{ leading }, isColdStart] = [leadership, coldStarts.follow(leadership)];
     if (leading === (term !== undefined)) return;
     term?.abort(new Error('another manager leads'));
     term = leading ? new AbortController() : undefined;
-    if (term !== undefined) working = working.then(dutiesOfTerm(manager, given, term.signal));
+    if (term !== undefined)
+      working = working.then(dutiesOfTerm(manager, { ...given, isColdStart }, term.signal));
   };
   const unfollow = consensus.onLeadership(follow);
   follow(consensus.leadership());
@@ -75,7 +79,7 @@ export function leadWhenElected(manager: LeaderDutyModules, given: LeaderModules
 /** Returns the function that runs the leader's work until the signal aborts. */
 function dutiesOfTerm(
   { store, consensus, membership, dispatcher }: LeaderDutyModules,
-  given: LeaderModules,
+  given: LeaderModules & { readonly isColdStart: boolean },
   signal: AbortSignal,
 ): () => Promise<unknown> {
   const modules = { ...given, clock: store.clock };

@@ -8,6 +8,7 @@ import type { Random } from '#proto/base/random.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { MIGRATIONS } from '../migrations/all.ts';
 import type { Observations, Scope, Usage } from '../orchestrator/controller.ts';
+import { coldStartUpdate } from '../orchestrator/volumes/cold-start.ts';
 import type { Store } from '../store/view.ts';
 import type { ClockSteps } from './clock-steps.ts';
 import { commit, type Planned, volumeExpectations } from './commit.ts';
@@ -37,6 +38,8 @@ export interface LeaderLoopModules {
   readonly measuredCpus?: UsageCounters['measuredCpus'];
   /** If absent, a step of the clock lengthens or shortens pending delays. */
   readonly clockSteps?: Pick<ClockSteps, 'maybeShift'>;
+  /** The managers have been without a quorum before this term. */
+  readonly isColdStart?: boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -77,6 +80,7 @@ export class LeaderLoop {
     using _ = this.#subscribe(signal);
     // The view must include every write acknowledged so far, also those of earlier leaders.
     await this.#untilDone(() => store.readBarrier(signal), signal);
+    if (this.#modules.isColdStart) await this.#untilDone(() => this.#noteColdStart(), signal);
     while (!signal.aborted && this.#usage.countSome(store.view())) await yieldToEventLoop();
     this.#work.add('all');
     const migrator = new Migrator(MIGRATIONS, this.#modules);
@@ -88,6 +92,12 @@ export class LeaderLoop {
       if (failures > 1) await this.#backOff(failures - 2, signal);
       else await this.#waitForWork(signal);
     }
+  }
+
+  async #noteColdStart(): Promise<void> {
+    const { store } = this.#modules;
+    const update = coldStartUpdate(store.view());
+    if (update.changes.length > 0) await store.update(update);
   }
 
   #subscribe(signal: AbortSignal): Disposable {

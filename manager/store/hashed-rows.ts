@@ -1,6 +1,8 @@
 import { withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { RowOf, TableName } from './schema.ts';
 
+const UNHASHED_OF_STANDBY = { writers: undefined, mark: undefined, isAwaited: undefined };
+
 /** Leaves out the fields that managers of older releases drop without harm, and names steps as they do. */
 const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
   task: (row) => {
@@ -37,22 +39,25 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
       files: undefined,
       firstStart: undefined,
       lastPause: undefined,
-      lastBackup: lastBackup && { ...lastBackup, isMissing: undefined, series: undefined },
+      mark: undefined,
+      lastBackup: lastBackup && { ...lastBackup, isMissing: undefined, series: undefined, mark: undefined },
       losses: undefined,
       copies: copies.map((copy) => ({
         ...copy,
+        folder: copy.folder && { ...copy.folder, mark: undefined, isOutdated: undefined },
         asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined })),
       })),
       data: data && { ...data, replacement: undefined, isUnconfirmed: undefined, isHeldBack: undefined },
-      standby: standby && { ...standby, writers: undefined },
+      standby: standby && { ...standby, ...UNHASHED_OF_STANDBY },
       operation: operation && {
         ...withStoredStep(operation),
         group: undefined,
         status: operation.status && {
           ...operation.status,
+          mark: undefined,
           backup: operation.status.backup && { ...operation.status.backup, series: undefined },
         },
-        standby: operation.standby && { ...operation.standby, writers: undefined },
+        standby: operation.standby && { ...operation.standby, ...UNHASHED_OF_STANDBY },
       },
     };
   },

@@ -7,10 +7,12 @@ import type { StorageRun } from '#proto/types/volumes/connections.ts';
 import { openLossesOf } from '#proto/types/volumes/losses.ts';
 import { findNode } from '../control/lookup.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
+import { keepOlderData } from '../orchestrator/volumes/operations/keep.ts';
 import { acknowledged, findLoss } from '../orchestrator/volumes/operations/losses.ts';
 import { put } from '../orchestrator/volumes/operations/operation.ts';
 import { beginRemove } from '../orchestrator/volumes/operations/remove.ts';
 import {
+  type AcceptRequest,
   beginBackup,
   beginFailover,
   beginMove,
@@ -80,9 +82,17 @@ export class Volumes {
     return this.#write((view, nowMs) => beginBackup(view, name, { nowMs }, request));
   }
 
-  async failOver(name: string, request: ForceRequest = {}): Promise<Started> {
+  async failOver(name: string, request: ForceRequest & AcceptRequest = {}): Promise<Started> {
     const usage = await countedUsage(this.#modules.store.view());
     return this.#write((view, nowMs) => beginFailover(view, name, request, { nowMs, usage }));
+  }
+
+  /** Continues with the older data with which a node has returned. Returns the names of the volumes. */
+  async keep(name: string, request: AcceptRequest): Promise<string[]> {
+    const { changes } = await this.#write((view, nowMs) => ({
+      changes: keepOlderData(view, name, request, nowMs),
+    }));
+    return changes.map(({ volume }) => volume.id);
   }
 
   async restore(items: readonly RestoreItem[], request: OnNode<object> = {}): Promise<Started> {

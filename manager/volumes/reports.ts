@@ -3,6 +3,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import { FIRST_EPOCH, type NodeId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { isOlder, newestOf } from '#proto/types/volumes/copies.ts';
 import { LOSSES_MAX } from '#proto/types/volumes/losses.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type {
@@ -12,6 +13,7 @@ import type {
   VolumeCopy,
   VolumeFolder,
 } from '#proto/types/volumes/volume.ts';
+import { unawaited } from '../orchestrator/volumes/cold-start.ts';
 import { confirmed } from '../orchestrator/volumes/data.ts';
 import { isQuorumDeparting } from '../orchestrator/volumes/operations/absences.ts';
 import { withEndedLosses } from '../orchestrator/volumes/operations/losses.ts';
@@ -72,23 +74,25 @@ function boundedAsides(asides: readonly AsideFolder[]): readonly AsideFolder[] {
   return [...asides.filter((aside) => !ofLosses.includes(aside)), ...ofLosses].slice(-ASIDES_MAX);
 }
 
-function boundedFolder({ stamp, labels, ...rest }: VolumeFolder): VolumeFolder {
+function boundedFolder({ stamp, mark, labels, ...rest }: VolumeFolder): VolumeFolder {
   return {
     ...rest,
-    ...(stamp && stamp.uid.length <= UID_CHARS_MAX && { stamp }),
+    ...(stamp &&
+      stamp.uid.length <= UID_CHARS_MAX && { stamp, ...(mark && isSameStamp(mark, stamp) && { mark }) }),
     ...(labels && JSON.stringify(labels).length <= LABELS_CHARS_MAX && { labels }),
   };
 }
 
-function boundedStatus({ error, backup, ...rest }: OperationStatus): OperationStatus {
+function boundedStatus({ error, backup, mark, ...rest }: OperationStatus): OperationStatus {
   return {
     ...rest,
+    ...(mark && mark.uid.length <= UID_CHARS_MAX && { mark }),
     ...(error !== undefined && { error: cut(error) }),
     ...(backup && { backup: boundedBackup(backup) }),
   };
 }
 
-function boundedBackup({ id, repository, warning, ...rest }: VolumeBackup): VolumeBackup {
+function boundedBackup({ id, repository, warning, mark: _, ...rest }: VolumeBackup): VolumeBackup {
   return {
     ...rest,
     id: cut(id),
@@ -159,7 +163,17 @@ function reportedRow(row: VolumeRow, report: Received): VolumeRow {
     report.nodeId,
     report.nowMs,
   );
-  return withoutRemovedData(withOwnStatus(reported, report), report);
+  return withoutRemovedData(withOwnStatus(withMarks(reported, report), report), report);
+}
+
+/** Records the newest mark of the data. The standby node has a newer one only if the managers have gone back in time. */
+function withMarks(row: VolumeRow, { nodeId, folder, standbyMark }: Received): VolumeRow {
+  const { data, standby } = row;
+  const mark = nodeId === data?.nodeId ? folder?.mark : standbyMark;
+  const isNewest = mark && isSameStamp(mark, data?.stamp) && isOlder(newestOf(row), mark);
+  if (nodeId !== standby?.nodeId) return isNewest && nodeId === data?.nodeId ? { ...row, mark } : row;
+  if (!isNewest) return { ...row, standby: unawaited(standby) };
+  return { ...row, mark, standby: { ...unawaited(standby), mark, atMs: mark.atMs } };
 }
 
 /** A machine that has joined again reports the very folder that its former node had set aside. */

@@ -13,6 +13,7 @@ import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
 import type { NodeCallModules, NodeRequest } from '../api/node-call.ts';
 import { callNode, nameOf, wholeBody } from '../api/node-call.ts';
+import { acceptedBy } from '../control/acceptance.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { mergeOf } from '../orchestrator/volumes/merge.ts';
 import { type ForceRequest, findVolume, type Started } from '../orchestrator/volumes/operations/requests.ts';
@@ -69,7 +70,15 @@ function operationRoutes({ writes }: Handlers<VolumeManager>, clock: NodeCallMod
     ),
     implement(
       'POST /shoal/volumes/{name}/failover',
-      begins((volumes, request) => volumes.failOver(request.ref, forceQuery(request))),
+      begins((volumes, request) =>
+        volumes.failOver(request.ref, { ...forceQuery(request), accepted: acceptedBy(request.query) }),
+      ),
+    ),
+    implement(
+      'POST /shoal/volumes/{name}/keep',
+      writes(async ({ control }, { ref, query }) =>
+        json({ Volumes: await control.volumes.keep(ref, { accepted: acceptedBy(query) }) }),
+      ),
     ),
     implement(
       'POST /shoal/volumes/{name}/reset',

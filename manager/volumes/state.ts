@@ -5,6 +5,7 @@ import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/vol
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { dataLossOf, lossOf } from '../orchestrator/volumes/operations/nodes.ts';
 import { majorOutcomesOf } from '../orchestrator/volumes/operations/operation.ts';
+import { whyOutdated } from '../orchestrator/volumes/outdated.ts';
 import { waysOutOf } from '../orchestrator/volumes/recovery.ts';
 import { isSplit } from '../orchestrator/volumes/sharing.ts';
 import type { StoreView } from '../store/view.ts';
@@ -38,6 +39,8 @@ function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeD
   if (loss !== undefined) return { State: 'node down', Message: `${loss}: bring it back, or ${waysOut()}` };
   const failure = dataLossOf(view, nodeId);
   if (failure !== undefined) return { State: 'missing', Message: `${failure}: repair it, or ${waysOut()}` };
+  const outdated = whyOutdated(view, volume);
+  if (outdated !== undefined) return { State: 'outdated', Message: outdated };
   if (state === 'found' || dataFolderOf(volume) !== undefined || isJustCommitted(volume, nowMs))
     return { State: state };
   const found = `node ${nodeNameOf(view.nodes, nodeId)} has no directory with this generation of the data`;

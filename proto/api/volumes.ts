@@ -94,6 +94,7 @@ export interface LossView {
 /**
  * - per node: not followed. new: no task has used it yet. found: its node has not confirmed the directory yet.
  * - missing: its node has no directory of the right generation. node down: its node is down, or has left the swarm.
+ * - outdated: its node has returned with older data, as from a snapshot.
  */
 export type VolumeStateWord =
   | 'per node'
@@ -101,6 +102,7 @@ export type VolumeStateWord =
   | 'found'
   | 'ready'
   | 'missing'
+  | 'outdated'
   | 'node down'
   | 'moving'
   | 'backing up'
@@ -237,9 +239,15 @@ export const VOLUME_ROUTES = {
     'deploy',
   ),
   /** Begins to make the standby copy of a lost volume its data. With `force`, also a copy that is long overdue. */
-  'POST /shoal/volumes/{name}/failover': operation<{ query: { force?: boolean }; reply: StartedView }>(
-    'deploy',
-  ),
+  'POST /shoal/volumes/{name}/failover': operation<{
+    query: { force?: boolean; accept?: string };
+    reply: StartedView;
+  }>('deploy'),
+  /** Makes the older data of an `outdated` volume the current data. Needs `accept=old-data:NAME`. Returns the volumes of its tasks that were outdated. */
+  'POST /shoal/volumes/{name}/keep': operation<{
+    query: { accept?: string };
+    reply: { readonly Volumes: readonly string[] };
+  }>('deploy'),
   /** Begins to restore a backup, by default the newest, with the other volumes of its pause unless `alone`; with `as`, alone into a new volume. */
   'POST /shoal/volumes/{name}/restore': operation<{
     query: OnNode & { backup?: string; as?: string; alone?: boolean; accept?: string };

@@ -9,6 +9,7 @@ import type {
   VolumeBackup,
 } from '../types/volumes/backup-state.ts';
 import type { StorageRun } from '../types/volumes/connections.ts';
+import type { WriteMark } from '../types/volumes/volume.ts';
 import {
   flag,
   list,
@@ -32,6 +33,13 @@ const series = messageConverter<BackupSeries, wire.BackupSeries>('series of back
   lostAtMs: optional(uint64),
 });
 
+export const mark = messageConverter<WriteMark, wire.WriteMark>('mark of a volume', {
+  uid: text,
+  generation: uint64,
+  count: uint64,
+  atMs: uint64,
+});
+
 export const backup = messageConverter<VolumeBackup, wire.VolumeBackup>('backup', {
   id: text,
   atMs: uint64,
@@ -41,6 +49,7 @@ export const backup = messageConverter<VolumeBackup, wire.VolumeBackup>('backup'
   isMissing: optional(flag),
   lacksImages: optional(flag),
   series: optional(series),
+  mark: optional(mark),
 });
 
 const failure = messageConverter<BackupFailure, wire.BackupFailure>('failure of a backup', {

@@ -10,7 +10,7 @@ import {
   withStoredStep,
 } from '../types/volumes/steps.ts';
 import type * as types from '../types/volumes/volume.ts';
-import { backup, line } from './backup.ts';
+import { backup, line, mark } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
 import { firstStart } from './first-start.ts';
@@ -22,6 +22,7 @@ import {
   messageConverter,
   optional,
   optionalList,
+  since,
   text,
   textMap,
   uint32,
@@ -59,6 +60,8 @@ const standby = messageConverter<types.StandbyCopy, wire.StandbyCopy>('standby c
   atMs: uint64,
   pauseMs: optional(uint64),
   isFenced: optional(flag),
+  mark: optional(mark),
+  isAwaited: optional(flag),
   writers: optional(optionalList(id<ServiceId>())),
 });
 
@@ -139,6 +142,7 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   isUnused: optional(flag),
   isUnconfirmed: optional(flag),
   isHeldBack: optional(flag),
+  isKept: optional(since({ release: '0.7.0', what: 'the kept older data of a volume' }, flag)),
   standbyId: optional(uint64),
   replacement: optional(replacement),
   pendingLoad: optional(pendingLoad),
@@ -148,6 +152,8 @@ const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('director
   stamp: optional(stamp),
   sizeBytes: optional(uint64),
   hasDriver: optional(flag),
+  mark: optional(mark),
+  isOutdated: optional(flag),
   labels: optional(textMap),
 });
 
@@ -170,6 +176,7 @@ const status = messageConverter<types.OperationStatus, wire.OperationStatus>('st
   pauseMs: optional(uint64),
   asOfMs: optional(uint64),
   isInterrupted: optional(flag),
+  mark: optional(mark),
   hostname: optional(text),
 });
 
@@ -206,6 +213,7 @@ const VOLUME_FIELDS = {
   users: list(user),
   labels: optional(textMap),
   data: optional(data),
+  mark: optional(mark),
   losses: optional(optionalList(loss)),
   standby: optional(standby),
 };
@@ -322,6 +330,7 @@ export const reportedVolume = messageConverter<assigned.ReportedVolume, wire.Rep
   ...COPY_FIELDS,
   status: optional(status),
   removed: optional(stamp),
+  standbyMark: optional(mark),
 });
 
 export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire.RepositoryAccess>(

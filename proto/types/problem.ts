@@ -23,6 +23,7 @@ export const PROBLEM_KINDS = [
   'job-overdue',
   'job-due',
   'volume-lost',
+  'volume-outdated',
   'writes-lost',
   'volume-split',
   'move-failed',

@@ -145,6 +145,7 @@ deployer:
   - POST /shoal/volumes/{name}/backup
   - POST /shoal/volumes/{name}/cancel
   - POST /shoal/volumes/{name}/failover
+  - POST /shoal/volumes/{name}/keep
   - POST /shoal/volumes/{name}/move
   - POST /shoal/volumes/{name}/reset
   - POST /shoal/volumes/{name}/restore

@@ -72,6 +72,14 @@ of repositories and nodes, which have their own clocks:
   - volume.copies.asides.sinceMs
   - volume.copies.asides.untilMs
   - volume.lastBackup.atMs
+  - cluster.backup.last.mark.atMs
+  - volume.mark.atMs
+  - volume.copies.folder.mark.atMs
+  - volume.lastBackup.mark.atMs
+  - volume.operation.standby.mark.atMs
+  - volume.operation.status.mark.atMs
+  - volume.operation.status.backup.mark.atMs
+  - volume.standby.mark.atMs
   - volume.operation.status.asOfMs
   - volume.operation.status.backup.atMs
   - cluster.backup.last.series.lostAtMs

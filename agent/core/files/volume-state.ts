@@ -1,7 +1,8 @@
 import { existsSync, lstatSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
-import type { VolumeStamp } from '#proto/types/volumes/volume.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import type { VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import { replaceFile, syncToDiskNow } from '../linux/files/durable.ts';
 import { isEmptyFolder } from '../linux/files/folder.ts';
 import { unlessMissing } from '../linux/files/handle.ts';
@@ -16,11 +17,13 @@ export const DATA = '_data';
 /** Exists while an image's files are being copied into the volume. */
 export const FILLING = '.filling';
 const STAMP = 'stamp.json';
+const MARK = 'mark.json';
 /** Exists if a stamped volume had files when it was last seen. Contains the identity of its `_data`. */
 const HAS_FILES = '.has-files';
 
 export interface FolderState {
   readonly stamp?: VolumeStamp;
+  readonly mark?: WriteMark;
   /** `missing`: `_data` is gone, or it is stamped and has lost all files while no container used it. */
   readonly content: 'files' | 'empty' | 'missing';
 }
@@ -37,9 +40,11 @@ export function inspectVolume({ folder, isInUse }: { folder: string; isInUse: bo
   const isEmpty = isEmptyFolder(join(folder, DATA));
   if (stamp === undefined) return { content: isEmpty ? 'empty' : 'files' };
   const identity = `${stats.ino} ${stats.birthtimeNs}`;
-  if (isEmpty) return { stamp, content: isMeantEmpty(folder, identity, isInUse) ? 'empty' : 'missing' };
+  const mark = parseMark(maybeReadText(join(folder, MARK)) ?? '', stamp);
+  const record = { stamp, ...(mark && { mark }) };
+  if (isEmpty) return { ...record, content: isMeantEmpty(folder, identity, isInUse) ? 'empty' : 'missing' };
   noteFiles(folder, identity);
-  return { stamp, content: 'files' };
+  return { ...record, content: 'files' };
 }
 
 /** A container cannot replace `_data` itself. Another identity means that a disk is not mounted, or a folder was deleted. */
@@ -72,10 +77,25 @@ export async function writeStamp(folder: string, { uid, generation }: VolumeStam
   await replaceFile(join(folder, STAMP), `${JSON.stringify({ uid, generation })}\n`);
 }
 
+export async function writeMark(folder: string, mark: WriteMark): Promise<void> {
+  await replaceFile(join(folder, MARK), `${JSON.stringify(mark)}\n`);
+}
+
+/** Ignores the mark of an earlier stamp. */
+function parseMark(text: string, stamp: VolumeStamp): WriteMark | undefined {
+  const value = maybeParseJson(text);
+  if (!isJsonObject(value) || !isSameStamp(parseStamp(text), stamp)) return undefined;
+  const { count, atMs } = value;
+  return isPositiveInteger(count) && isPositiveInteger(atMs) ? { ...stamp, count, atMs } : undefined;
+}
+
+function isPositiveInteger(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value > 0;
+}
+
 function parseStamp(text: string): VolumeStamp | undefined {
   const value = maybeParseJson(text);
   if (!isJsonObject(value)) return undefined;
   const { uid, generation } = value;
-  const isGeneration = typeof generation === 'number' && Number.isSafeInteger(generation) && generation > 0;
-  return typeof uid === 'string' && isGeneration ? { uid, generation } : undefined;
+  return typeof uid === 'string' && isPositiveInteger(generation) ? { uid, generation } : undefined;
 }

@@ -1,9 +1,10 @@
 import type { TaskId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { isOlder } from '#proto/types/volumes/copies.ts';
 import { holdsTasks, isSameStamp } from '#proto/types/volumes/rules.ts';
-import type { VolumeData } from '#proto/types/volumes/volume.ts';
-import { isScratch, type LocalVolume } from '../disk.ts';
-import { hasData, isOlder, nextChange, ownOperation, type VolumeFacts } from './next-change.ts';
+import type { StandbyCopy, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { LocalVolume } from '../disk.ts';
+import { hasData, isOutdated, nextChange, ownOperation, type VolumeFacts } from './next-change.ts';
 
 /** Why a task cannot use a volume now. Users read the reason in `docker service ps`. */
 export interface Objection {
@@ -22,7 +23,10 @@ export function objectionTo(facts: VolumeFacts, dataPath: string): Objection | u
   const mayBringData = !isUsable && ['move', 'failover', 'restore'].includes(ownOperation(facts)?.kind ?? '');
   if (holdsTasks(operation) || mayBringData) return wait(`the ${operation?.kind} of volume ${name}`);
   if (local.hasDriver && data.state !== 'ready') return undefined;
-  if (isUsable) return data.state === 'new' ? wait(`the managers to record volume ${name}`) : undefined;
+  if (isUsable) {
+    const awaited = awaitedForData(facts);
+    return awaited === undefined ? undefined : wait(awaited);
+  }
   if (
     data.nodeId === undefined ||
     isSameStamp(local.removed, data.stamp) ||
@@ -33,6 +37,20 @@ export function objectionTo(facts: VolumeFacts, dataPath: string): Objection | u
     return { isFinal: true, reason: `volume ${name} has its data on node ${data.nodeId}` };
   if (nextChange(facts) !== undefined) return wait(`the directory of volume ${name}`);
   return { isFinal: true, reason: lostData(name, data, local, dataPath) };
+}
+
+/** Returns what a task must await although the folder has the right stamp. */
+function awaitedForData(facts: VolumeFacts): string | undefined {
+  const { id: name, data, standby } = facts.volume ?? {};
+  if (data?.state === 'new') return `the managers to record volume ${name}`;
+  if (isOutdated(facts)) return `a decision: ${outdatedData(name ?? '')}`;
+  return standby?.isAwaited
+    ? `the node of the standby copy to confirm that volume ${name} is current`
+    : undefined;
+}
+
+export function outdatedData(name: string): string {
+  return `volume ${name} has older data than it has had, as from a snapshot. "shoal status" names the ways on`;
 }
 
 /** Returns what is wrong with the folder on the node that should have the data, and the ways out. */
@@ -52,18 +70,16 @@ function mismatch({ stamp }: VolumeData, { folder, hasDriver }: LocalVolume, dat
   return `${expected}, found generation ${folder.stamp.generation}`;
 }
 
-/**
- * Returns why the data must not be copied, if its disk has gone back in time. Each round writes its id to the staging folder
- * before the managers record the copy, so a lower id proves that. A backup would overwrite the id, and a move the standby copy.
- */
-export function whyBehindStandby(
-  { id: name, data, standby }: AssignedVolume,
-  { staging }: LocalVolume,
+/** Returns why this node's standby copy is not the one that a failover wants, up to its path. Copies of 0.6.0 have only an id. */
+export function standbyFaultOf(
+  { standby }: LocalVolume,
+  { uid }: VolumeStamp,
+  wanted: StandbyCopy | undefined,
 ): string | undefined {
-  if (!standby || !staging || !isScratch(staging) || !isSameStamp(staging.stamp, data?.stamp))
-    return undefined;
-  if (staging.id >= standby.id) return undefined;
-  return `volume ${name} is older than its standby copy, as after a restore of the server from a snapshot. To continue from the copy, run "shoal volume failover --force ${name}". To delete the copy instead, set the volume's label shoal.volume.standby to "never", then change it back`;
+  if (standby?.stamp.uid !== uid) return 'missing from';
+  const isBehind =
+    standby.mark && wanted?.mark ? isOlder(standby.mark, wanted.mark) : standby.id < (wanted?.id ?? 0);
+  return isBehind ? 'older than the managers have recorded, as from a snapshot. It is in' : undefined;
 }
 
 /** Returns why this node cannot put another generation in the place of its folder. */

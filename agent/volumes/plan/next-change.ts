@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { isOlder, newestOf, recordOf } from '#proto/types/volumes/copies.ts';
 import { isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { AsideFolder, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { LocalFolder, LocalVolume, Staging } from '../disk.ts';
@@ -55,9 +56,15 @@ export function hasData({ folder }: LocalVolume, stamp: VolumeStamp | undefined)
   return isSameStamp(folder?.stamp, stamp) && folder?.content !== 'missing';
 }
 
-/** Whether a later generation has replaced the node's folder, so that what its tasks write is lost. */
-export function isOutdated({ volume, local }: VolumeFacts): boolean {
-  return isOlder(local.folder?.stamp, volume?.data?.stamp);
+/** Whether the managers know of a later state than the node's folder has: another generation, or writes that a snapshot lacks. */
+export function isOutdated({ volume, local }: Omit<VolumeFacts, 'self'>): boolean {
+  return isOlder(recordOf(local.folder), newestOf(volume));
+}
+
+/** Whether the node has the data that tasks follow, with all that the managers know of. */
+export function hasCurrentData(facts: VolumeFacts): boolean {
+  const { data } = facts.volume ?? {};
+  return data?.nodeId === facts.self && hasData(facts.local, data.stamp) && !isOutdated(facts);
 }
 
 /** Returns the operation that this node works on. */
@@ -135,8 +142,9 @@ function scratchChange(facts: VolumeFacts, staging: Staging): FolderChange | und
   const { data, standby } = volume;
   const recordedId =
     data?.nodeId === self ? data.standbyId : standby?.nodeId === self ? standby.id : undefined;
-  if (isCopy && staging.id === recordedId && local.standby?.id !== recordedId)
-    return { kind: 'keepAsStandby' };
+  const isRecorded = isCopy && staging.id === recordedId && local.standby?.id !== recordedId;
+  // Managers that have gone back in time may name the copy before the last.
+  if (isRecorded && !isOlder(staging.mark, local.standby?.mark)) return { kind: 'keepAsStandby' };
   const operation = ownOperation(facts);
   if (operation && (isScratch(operation) || operation.kind === 'move')) return undefined;
   return operation?.kind !== 'restore' && keepsCopies(facts) ? undefined : { kind: 'removeStaging' };
@@ -161,13 +169,17 @@ function standbyChange(facts: VolumeFacts): FolderChange | undefined {
       : { kind: 'setStandbyAside', generation: local.standby?.stamp.generation ?? 0 };
   if (data === undefined) return givingUp(operation?.kind === 'remove');
   if (data.isUnconfirmed && data.nodeId !== self) return undefined;
-  const isNewer = isOlder(data.stamp, local.standby.stamp);
+  const isNewer = mayExceed(local.standby, data);
   if (data.nodeId !== self) return keepsCopies(facts) && !isNewer ? undefined : givingUp(!isNewer);
   if (isSameStamp(local.folder?.stamp, data.stamp)) return givingUp(data.movedFrom !== undefined && !isNewer);
   if (data.standbyId === undefined || local.hasDriver) return undefined;
   return local.folder === undefined
     ? { kind: 'promoteStandby', stamp: data.stamp }
     : clearing(local.folder, false);
+}
+
+function mayExceed({ stamp }: Staging, data: VolumeData): boolean {
+  return isOlder(data.stamp, stamp) || (data.isKept === true && isOlder(stamp, data.stamp));
 }
 
 function folderChange({ self, volume, local }: VolumeFacts): FolderChange | undefined {
@@ -183,12 +195,13 @@ function folderChange({ self, volume, local }: VolumeFacts): FolderChange | unde
 /** Returns the change on the node that has the data. Once the data is `ready`, nothing replaces it but a staging folder. */
 function ownFolderChange(
   folder: LocalFolder | undefined,
-  { state, stamp }: VolumeData,
+  { state, stamp, isKept }: VolumeData,
 ): FolderChange | undefined {
   if (state === 'ready' || isSameStamp(folder?.stamp, stamp) || isOlder(stamp, folder?.stamp))
     return undefined;
   if (state === 'found') {
-    const isUsable = folder !== undefined && folder.content !== 'missing' && !isOlder(folder.stamp, stamp);
+    const oldest = isKept ? { ...stamp, generation: stamp.generation - 1 } : stamp;
+    const isUsable = folder !== undefined && folder.content !== 'missing' && !isOlder(folder.stamp, oldest);
     return isUsable ? { kind: 'stamp', stamp } : undefined;
   }
   // A service may be deployed before the managers have heard of the folder. An empty start has a later generation.
@@ -200,9 +213,4 @@ function clearing({ stamp, content, mountPoint }: LocalFolder, isCopied: boolean
   if (mountPoint !== undefined) return undefined;
   const generation = stamp?.generation ?? 0;
   return content === 'files' ? { kind: 'setAside', generation, isCopied } : { kind: 'remove', generation };
-}
-
-/** Whether `a` is an earlier generation of the same volume as `b`. */
-export function isOlder(a: VolumeStamp | undefined, b: VolumeStamp | undefined): boolean {
-  return a !== undefined && a.uid === b?.uid && a.generation < b.generation;
 }

@@ -1,17 +1,18 @@
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import type { OperationStatus, VolumeFolder } from '#proto/types/volumes/volume.ts';
-import { hasData, type VolumeFacts } from './next-change.ts';
+import { hasData, isOutdated, type VolumeFacts } from './next-change.ts';
 
 /** Returns what the managers learn of a name; undefined if there is nothing to tell. */
 export function reportOf(
   name: string,
-  { local }: Pick<VolumeFacts, 'local'>,
+  facts: Omit<VolumeFacts, 'self'>,
   {
     status,
     sizeBytes,
   }: { readonly status: OperationStatus | undefined; readonly sizeBytes: number | undefined },
 ): ReportedVolume | undefined {
-  const folder = folderOf(local, sizeBytes);
+  const { local } = facts;
+  const folder = folderOf(facts, sizeBytes);
   // The folder is still there if the daemon was killed before it could remove it.
   const removed = hasData(local, local.removed) ? undefined : local.removed;
   const hasStandby = local.standby !== undefined || (local.staging?.kind === 'standby' && !folder);
@@ -21,18 +22,22 @@ export function reportOf(
     asides: local.asides,
     ...(folder && { folder }),
     ...(hasStandby && { hasStandby }),
+    ...(local.standby?.mark && { standbyMark: local.standby.mark }),
     ...(status && { status }),
     ...(removed && { removed }),
   };
 }
 
-function folderOf(local: VolumeFacts['local'], sizeBytes: number | undefined): VolumeFolder | undefined {
+function folderOf(facts: Omit<VolumeFacts, 'self'>, sizeBytes: number | undefined): VolumeFolder | undefined {
+  const { local } = facts;
   // Also if no service uses it: a project may take each name that the managers do not know, and options can mount any path.
   if (local.hasDriver) return { hasDriver: true };
   if (local.folder === undefined || local.folder.content === 'missing') return undefined;
-  const { stamp, labels } = local.folder;
+  const { stamp, mark, labels } = local.folder;
   return {
     ...(stamp && { stamp }),
+    ...(mark && { mark }),
+    ...(isOutdated(facts) && { isOutdated: true }),
     ...(labels && { labels }),
     ...(sizeBytes !== undefined && { sizeBytes }),
   };

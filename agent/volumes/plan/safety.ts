@@ -1,7 +1,8 @@
 import { assert } from '#proto/base/assert.ts';
+import { isOlder } from '#proto/types/volumes/copies.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { isScratch } from '../disk.ts';
-import { type FolderChange, hasData, isOlder, type VolumeFacts } from './next-change.ts';
+import { type FolderChange, hasData, type VolumeFacts } from './next-change.ts';
 
 /** Checks a rename or deletion against the stamps, apart from the code that has chosen it. Throws if it could lose data. */
 export function assertSafe(change: FolderChange, facts: VolumeFacts): void {

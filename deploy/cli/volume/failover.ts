@@ -13,12 +13,14 @@ import { followTasks } from './tasks.ts';
 export interface FailoverOpts extends ForceOpts {
   readonly yes: boolean;
   readonly detach: boolean;
+  readonly accept?: readonly string[];
 }
 
 export async function failOver(client: Client, name: string, opts: FailoverOpts): Promise<void> {
   const volume = await readVolume(client, name);
   const question = `Replace ${dataText(volume)} by it?`;
-  if (isLost(volume) && announceCopy(volume) && !(await confirm(client, 'data', question, opts)))
+  const isReplaced = isLost(volume) || volume.State === 'outdated';
+  if (isReplaced && announceCopy(volume) && !(await confirm(client, 'data', question, opts)))
     throw new ShoalError('CANCELLED', `volume ${name} has not failed over`);
   await followToEnd(client, 'failover', await request(client, name, opts), {
     ...opts,
@@ -55,20 +57,23 @@ export async function failOverLost(client: Client, opts: FailoverOpts): Promise<
 }
 
 /** Returns false if there is no copy; the managers then name the other ways out. */
-function announceCopy({ Name, Standby }: VolumeView): boolean {
+function announceCopy({ Name, State, Standby }: VolumeView): boolean {
   if (Standby?.At === undefined) return false;
   console.log(
     `The standby copy of volume ${Name} on ${Standby.Node} is ${ageOf(Standby.At, Date.now())} old.`,
   );
-  if (!Standby.Automatic)
+  if (!Standby.Automatic && State !== 'outdated')
     console.error(
       'WARNING: if the lost node is only unreachable, its task runs on until the node reaches a manager.',
     );
   return true;
 }
 
-function request(client: Client, name: string, { force }: FailoverOpts): Promise<StartedView> {
-  return requestOperation(client, 'failover', name, { force: force ? '1' : undefined });
+function request(client: Client, name: string, { force, accept }: FailoverOpts): Promise<StartedView> {
+  return requestOperation(client, 'failover', name, {
+    force: force ? '1' : undefined,
+    accept: accept?.join(),
+  });
 }
 
 function failedOverText({ Name, Node, Losses }: VolumeView): string {

@@ -2,7 +2,7 @@ import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import { invalid, refused } from '#proto/base/errors.ts';
 import { checkLines, isGone, isLost } from '#proto/text/volumes.ts';
-import { acceptOption, yesOption } from '../confirm.ts';
+import { type AcceptOpts, acceptOption, yesOption } from '../confirm.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
@@ -13,6 +13,7 @@ import { DONE, waitUntil } from '../progress/wait.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { ageOf, statusText, VOLUME_HEADINGS, volumeRow } from '../volume-text.ts';
 import { type FailoverOpts, failOver, failOverLost } from './failover.ts';
+import { keep } from './keep.ts';
 import { acknowledge, lossOption } from './losses.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume } from './requests.ts';
@@ -95,7 +96,8 @@ function addFailover(volume: Command): void {
         'continue every lost volume from its standby copy, or else from its last backup',
       ).conflicts('detach'),
     )
-    .option('-f, --force', 'even if the copy is old, or newer data may still be on a running node', false)
+    .option('-f, --force', 'even if newer data may still be on a running node', false)
+    .addOption(acceptOption())
     .addOption(yesOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
@@ -105,6 +107,11 @@ function addFailover(volume: Command): void {
         ? failOverLost(clientFor(command), opts)
         : failOver(clientFor(command), name, opts);
     });
+  volume
+    .command('keep <volume>')
+    .description('Continue with the older data of a server that has returned from a snapshot')
+    .addOption(acceptOption())
+    .action((name: string, opts: AcceptOpts, command: Command) => keep(clientFor(command), name, opts));
 }
 
 function requireOneOrLost(name: string | undefined, { lost }: { readonly lost?: true }): void {

@@ -2,9 +2,11 @@ import { MINUTE_MS } from '#proto/base/duration.ts';
 import { humanAge } from '#proto/text/age.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
+import { compareCopies } from '#proto/types/volumes/copies.ts';
 import { hasLastingNodeFolder, hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { folderOfLoss } from '#proto/types/volumes/losses.ts';
 import { isAt } from '#proto/types/volumes/parts.ts';
+import type { WriteMark } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
 import { rebuildText } from './members.ts';
@@ -21,32 +23,40 @@ export function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBa
   return lastBackup?.repository === undefined || isAt(lastBackup, location) ? lastBackup : undefined;
 }
 
-/** The newest copy of a volume's data outside its node. */
+/** A copy of a volume's data outside its node. */
 export interface Recovery {
   /** The command of `shoal volume` that continues from it. */
   readonly verb: 'failover' | 'restore';
   /** Such as `backup`, or `standby copy on w2`. */
   readonly what: string;
   readonly atMs: number;
+  readonly mark: WriteMark | undefined;
 }
 
 /** A backup carries the time at which its upload began, and needs a download. So it must be clearly newer to win. */
 const FRESHER_MS_MIN = MINUTE_MS;
 
+/** Returns the copies from which a volume can continue, the newest first. Times decide only about copies without marks. */
+export function recoveriesOf(view: StoreView, volume: VolumeRow): Recovery[] {
+  const [{ standby }, last] = [volume, restorableBackupOf(view, volume)];
+  const backups: Recovery[] = last
+    ? [{ verb: 'restore', what: 'backup', atMs: last.atMs, mark: last.mark }]
+    : [];
+  if (standby === undefined || isGone(view.nodes.get(standby.nodeId))) return backups;
+  const { atMs, mark, nodeId } = standby;
+  const copy: Recovery = {
+    verb: 'failover',
+    what: `standby copy on ${nodeNameOf(view.nodes, nodeId)}`,
+    atMs,
+    mark,
+  };
+  const order = compareCopies(mark, last?.mark);
+  const isSecond = order === 'unknown' ? atMs < (last?.atMs ?? 0) - FRESHER_MS_MIN : order === 'older';
+  return isSecond ? [...backups, copy] : [copy, ...backups];
+}
+
 export function recoveryOf(view: StoreView, volume: VolumeRow): Recovery | undefined {
-  const backup = restorableBackupOf(view, volume);
-  const { standby } = volume;
-  if (
-    standby &&
-    !isGone(view.nodes.get(standby.nodeId)) &&
-    standby.atMs >= (backup?.atMs ?? 0) - FRESHER_MS_MIN
-  )
-    return {
-      verb: 'failover',
-      what: `standby copy on ${nodeNameOf(view.nodes, standby.nodeId)}`,
-      atMs: standby.atMs,
-    };
-  return backup && { verb: 'restore', what: 'backup', atMs: backup.atMs };
+  return recoveriesOf(view, volume)[0];
 }
 
 /** Returns a text such as `backup, 3 hours old`. */

@@ -3,7 +3,7 @@ import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
-import { groupOf } from './operations/group.ts';
+import { groupOf, nextTasksOf } from './operations/group.ts';
 
 /* A task needs all its volumes, so those without a rule for a lost node follow the rule of the others. */
 
@@ -20,6 +20,8 @@ export function hasLabelsToShare(view: StoreView): boolean {
 /** Returns the labels that a volume takes from the others of its tasks; undefined if none. */
 export function sharedLabelsOf(view: StoreView, volume: Volume): LabelMap | undefined {
   if (volume.data === undefined || volume.labels?.[onNodeLoss.label] !== undefined) return undefined;
+  // The standby copy must outlast the service, as those of the other volumes do.
+  if (volume.standby && nextTasksOf(view, [volume]).length === 0) return volume.sharedLabels;
   const [leading] = groupOf(view, volume)
     .filter((other) => rankOf(other) > rankOf(volume))
     .sort((a, b) => rankOf(b) - rankOf(a));

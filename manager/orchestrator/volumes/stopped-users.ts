@@ -3,7 +3,6 @@ import type { StoreView } from '../../store/view.ts';
 import { whyHeldBack } from './operations/absences.ts';
 import { nodeLossPolicyOf } from './operations/lost-nodes.ts';
 import { dataLossOf } from './operations/nodes.ts';
-import { hasAllWrites } from './operations/standby-writers.ts';
 
 /* Users stop a database before they work on its server, and then expect to lose nothing. */
 
@@ -18,7 +17,6 @@ export function lossesOfStart(view: StoreView, service: Service): string[] {
     if (!loss || action === 'wait' || (action !== 'empty' && whyHeldBack(view, volume))) return [];
     const effect = `${loss}, so the start replaces volume ${volume.id} by ${REPLACEMENTS[action]}`;
     if (action === 'standby' && volume.standby === undefined) return [];
-    if (action === 'standby' && hasAllWrites(view, volume)) return effect;
     return `${effect}, which can lose writes. To keep them, bring the node back first`;
   });
 }

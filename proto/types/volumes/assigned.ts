@@ -7,13 +7,14 @@ import type {
   Volume,
   VolumeCopy,
   VolumeStamp,
+  WriteMark,
 } from './volume.ts';
 
 /* What managers and nodes tell each other about volumes. */
 
 /** A volume as a node gets it, if the node has its data or a copy, or works on its operation. */
 export interface AssignedVolume
-  extends Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'standby' | 'losses'> {
+  extends Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'mark' | 'standby' | 'losses'> {
   /** The volume's settings, with the swarm's as defaults. Read them with `volumeSettingsOf({ labels: settings })`. */
   readonly settings: LabelMap;
   readonly operation?: AssignedOperation;
@@ -35,6 +36,8 @@ export interface TaskImage {
 export interface ReportedVolume extends Omit<VolumeCopy, 'nodeId'> {
   readonly name: string;
   readonly status?: OperationStatus;
+  /** The mark of the node's standby copy. */
+  readonly standbyMark?: WriteMark;
   /** A user has removed the folder with this stamp on the node. Reported until the node's assignments no longer have it. */
   readonly removed?: VolumeStamp;
 }

@@ -1,3 +1,5 @@
+import type { WriteMark } from './stamp.ts';
+
 /** A backup that succeeded, of a volume or of the managers' state. */
 export interface VolumeBackup {
   /** The short id of restic's snapshot. */
@@ -12,6 +14,8 @@ export interface VolumeBackup {
   readonly isMissing?: boolean;
   /** The last check found the managers' state, but not its images. */
   readonly lacksImages?: boolean;
+  /** The mark of a volume's data when its files were read. */
+  readonly mark?: WriteMark;
   /** Absent before release 0.7.0, and if the repository could not be listed. */
   readonly series?: BackupSeries;
 }

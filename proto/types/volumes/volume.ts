@@ -3,9 +3,10 @@ import type { Stored } from '../objects.ts';
 import type { LabelMap } from '../specs.ts';
 import type { VolumeBackup } from './backup-state.ts';
 import type { FirstStart } from './first-start.ts';
+import type { VolumeStamp, WriteMark } from './stamp.ts';
 import type { COURSES, Course, StoredStep } from './steps.ts';
 
-export type { VolumeBackup };
+export type { VolumeBackup, VolumeStamp, WriteMark };
 
 /** A named volume of the driver `local` that a service names or a node has. */
 export interface Volume extends Stored {
@@ -19,6 +20,8 @@ export interface Volume extends Stored {
   readonly sharedLabels?: LabelMap;
   /** Present if tasks follow the volume's data. Otherwise each node has a volume of its own with this name. */
   readonly data?: VolumeData;
+  /** The highest mark that a node has reported. Read it with `newestOf`, because it may be of an earlier generation. */
+  readonly mark?: WriteMark;
   /** What nodes have under this name, as they last reported it; sorted by node. */
   readonly copies: readonly VolumeCopy[];
   readonly operation?: VolumeOperation;
@@ -65,6 +68,10 @@ export interface StandbyCopy {
   readonly isFenced?: boolean;
   /** The services that may have written to the data since the copy was begun. Absent in copies from before 0.6.0. */
   readonly writers?: readonly ServiceId[];
+  /** The mark of the data at the copy's moment. */
+  readonly mark?: WriteMark;
+  /** The managers may have gone back in time with the data, so no task starts until the copy's node has reported its mark. */
+  readonly isAwaited?: boolean;
 }
 
 /** The last pause of the volume's tasks, for a standby copy or a backup. */
@@ -93,14 +100,6 @@ export interface VolumeUser {
   readonly overlaps?: boolean;
 }
 
-/** Identifies the contents of a folder. The node writes it beside the folder. */
-export interface VolumeStamp {
-  /** Differs between volumes that had the same name one after the other, also in different clusters. */
-  readonly uid: string;
-  /** From 1. Grows with each move, failover, restore and empty start, and when an unused volume changes its node. */
-  readonly generation: number;
-}
-
 /**
  * - new: no task has used the volume. Its node creates and stamps the folder; until then the leader may choose another node.
  * - found: the node had a folder of this name before, and stamps it.
@@ -127,8 +126,10 @@ export interface VolumeData {
   readonly pendingLoad?: PendingLoad;
   /** No node has reported the data since the managers were restored or recovered. Nothing replaces or deletes a copy by itself. */
   readonly isUnconfirmed?: boolean;
-  /** The node has not reported since the managers gave up their quorum. No automatic restore replaces the data. */
+  /** The node has not reported since the managers gave up or lost their quorum. No automatic failover or restore replaces the data. */
   readonly isHeldBack?: boolean;
+  /** This generation is the outdated folder of the one before, which a user has kept. */
+  readonly isKept?: boolean;
 }
 
 /** A restore, failover or reset, as a step of the data back in time. */
@@ -207,6 +208,9 @@ export interface VolumeCopy {
 /** The folder that containers on the node get. */
 export interface VolumeFolder {
   readonly stamp?: VolumeStamp;
+  readonly mark?: WriteMark;
+  /** The node has found the folder older than the newest that the managers know. */
+  readonly isOutdated?: boolean;
   /** Absent until measured. */
   readonly sizeBytes?: number;
   readonly labels?: LabelMap;
@@ -327,6 +331,8 @@ export interface OperationStatus {
   readonly pauseMs?: number;
   /** The downloaded files have all writes from before this time. */
   readonly asOfMs?: number;
+  /** The mark of the data that the step has copied. */
+  readonly mark?: WriteMark;
   /** The step `load` has found that an earlier task or daemon ended before the restore command did. */
   readonly isInterrupted?: boolean;
   /** See `BackupSubject.hostname`. */

@@ -23,13 +23,14 @@ const nodeId = anyId<'node'>();
 const kind = fc.constantFrom('move', 'backup', 'standby', 'failover', 'restore', 'reset', 'remove');
 const step = fc.constantFrom('copy', 'stop', 'finish', 'upload');
 const stamp = object<types.VolumeStamp>({ uid: text, generation: count }, {});
+const mark = object<types.WriteMark>({ uid: text, generation: count, count, atMs: count }, {});
 const series = object<BackupSeries>(
   { key: text, kept: uint32, expired: uint32, newestAtMs: count, previousAtMs: count },
   { missing: uint32, lost: uint32, lostAtMs: count },
 );
 const backup = object<types.VolumeBackup>(
   { id: text, atMs: count, sizeBytes: count },
-  { repository: text, warning: text, isMissing: flag, lacksImages: flag, series },
+  { repository: text, warning: text, isMissing: flag, lacksImages: flag, series, mark },
 );
 const users = shortList(
   object<types.VolumeUser>(
@@ -81,11 +82,15 @@ const data = object<types.VolumeData>(
     isUnused: flag,
     isUnconfirmed: flag,
     isHeldBack: flag,
+    isKept: flag,
     replacement,
     pendingLoad,
   },
 );
-const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap, hasDriver: flag });
+const folder = object<types.VolumeFolder>(
+  {},
+  { stamp, sizeBytes: count, labels: textMap, hasDriver: flag, mark, isOutdated: flag },
+);
 const asides = shortList(
   object<types.AsideFolder>(
     { path: text, generation: count, sinceMs: count },
@@ -94,11 +99,11 @@ const asides = shortList(
 );
 const status = object<types.OperationStatus>(
   { operationId: count, step, isDone: flag, copiedBytes: count, totalBytes: count },
-  { error: text, backup, pauseMs: count, asOfMs: count, isInterrupted: flag, hostname: text },
+  { error: text, backup, pauseMs: count, asOfMs: count, isInterrupted: flag, mark, hostname: text },
 );
 const standby = object<types.StandbyCopy>(
   { id: count, nodeId, atMs: count },
-  { pauseMs: count, isFenced: flag, writers: shortList(anyId<'service'>()) },
+  { pauseMs: count, isFenced: flag, mark, isAwaited: flag, writers: shortList(anyId<'service'>()) },
 );
 const base = object<types.OperationBase>(
   { id: count, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count },
@@ -158,6 +163,7 @@ export const anyVolume = object<types.Volume>(
         },
       ),
     ),
+    mark,
     lastBackup: backup,
     lastPause: object<types.LastPause>({ operationId: count, lengthMs: count, overruns: uint32 }, {}),
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
@@ -180,6 +186,7 @@ export const anyAssignedVolume = object<assigned.AssignedVolume>(
   {
     labels: textMap,
     data,
+    mark,
     operation: operationWith(fc.record({ images })),
     losses,
     standby,
@@ -188,7 +195,7 @@ export const anyAssignedVolume = object<assigned.AssignedVolume>(
 
 export const anyReportedVolume = object<assigned.ReportedVolume>(
   { name: text, asides },
-  { folder, status, removed: stamp, hasStandby: flag },
+  { folder, status, removed: stamp, standbyMark: mark, hasStandby: flag },
 );
 
 export const anyManagersBackup = object<ManagersBackup>(

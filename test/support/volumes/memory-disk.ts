@@ -10,7 +10,7 @@ import type {
 import { isScratch } from '#agent/volumes/disk.ts';
 import { assert } from '#proto/base/assert.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import type { AsideFolder, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { AsideFolder, VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 
 /** The contents of files by name. */
 export type Files = Map<string, string>;
@@ -32,8 +32,8 @@ interface Entry {
 /** A node's volumes in memory. It outlives the daemons of a simulated node. */
 export class MemoryDisk implements VolumeDisk {
   claims: ReadonlyMap<string, VolumeClaim> = new Map();
-  readonly #entries = new Map<string, Entry>();
-  readonly #files = new Map<string, Files>();
+  #entries = new Map<string, Entry>();
+  #files = new Map<string, Files>();
   readonly #listeners = new Set<(name: string) => void>();
   #asideCount = 0;
 
@@ -48,6 +48,15 @@ export class MemoryDisk implements VolumeDisk {
     assert(!entry.folder?.isLost, `the data of volume ${name} is missing`);
     if (entry.folder === undefined) this.#changed(name, () => (entry.folder = {}));
     return this.#filesAt(this.dataPath(name));
+  }
+
+  /** Returns a function that takes the disk back to this moment. No container survives that. */
+  snapshot(): () => void {
+    const [entries, files] = structuredClone([this.#entries, this.#files] as const);
+    for (const entry of entries.values()) entry.containers = [];
+    return () => {
+      [this.#entries, this.#files] = structuredClone([entries, files] as const);
+    };
   }
 
   /** Does what `docker volume rm` does. */
@@ -121,8 +130,15 @@ export class MemoryDisk implements VolumeDisk {
 
   async stamp(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void> {
     const entry = this.#entry(name);
-    entry.folder = { ...(entry.folder ?? (labels && { labels })), stamp, isLost: false };
+    const { mark: _, ...folder }: Folder = entry.folder ?? { ...(labels && { labels }) };
+    entry.folder = { ...folder, stamp, isLost: false };
     this.#filesAt(this.dataPath(name));
+  }
+
+  async mark(name: string, mark: WriteMark): Promise<void> {
+    const entry = this.#entry(name);
+    assert(entry.folder !== undefined, `${name} has a folder to mark`);
+    entry.folder = { ...entry.folder, mark };
   }
 
   async setAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {

@@ -2,6 +2,7 @@ import { prepared } from '#proto/api/client.ts';
 import type { RestorePlan } from '#proto/api/restores.ts';
 import type { BackupView, OutcomeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
 import { isGone, isLost } from '#proto/text/volumes.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { bytesText, durationText } from '../format.ts';
 import type { State, Tone } from '../tones.ts';
 import { type Change, shoalCommand } from './changes.ts';
@@ -12,6 +13,7 @@ const TONES: Readonly<Record<VolumeStateWord, Tone>> = {
   found: 'busy',
   ready: 'good',
   missing: 'error',
+  outdated: 'error',
   'node down': 'error',
   moving: 'busy',
   'backing up': 'busy',
@@ -128,10 +130,14 @@ export function restoreChange(
   };
 }
 
-export function failoverChange(name: string, force: boolean): Change<'POST /shoal/volumes/{name}/failover'> {
+export function failoverChange(
+  name: string,
+  takesOld: boolean,
+): Change<'POST /shoal/volumes/{name}/failover'> {
+  const accept = takesOld ? acceptanceOf('old-data', name) : undefined;
   return {
-    command: shoalCommand(['volume', 'failover', ...(force ? ['--force'] : []), name]),
-    ...prepared('POST /shoal/volumes/{name}/failover', { name, query: { force: force || undefined } }),
+    command: shoalCommand(['volume', 'failover', name, ...(accept ? ['--accept', accept] : [])]),
+    ...prepared('POST /shoal/volumes/{name}/failover', { name, query: { accept } }),
   };
 }
 

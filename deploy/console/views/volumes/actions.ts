@@ -146,7 +146,7 @@ function momentPlan(name: string, plan: RestorePlan): Content {
   ];
 }
 
-function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly force: boolean }> {
+function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly takesOld: boolean }> {
   const services = Users.flatMap(({ Service, Bound }) => (Bound ? Service : [])).join(', ') || Name;
   const age = relativeText(Date.parse(Standby?.At ?? ''), Date.now());
   const notice = `${services} starts on ${Standby?.Node}, with the data of the standby copy (${age}). What was written since then is missing.`;
@@ -154,16 +154,16 @@ function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly
     title: `Fail over ${Name}`,
     confirm: 'Fail over',
     isDangerous: true,
-    initial: { force: false },
-    fields: ({ force }, set) =>
+    initial: { takesOld: false },
+    fields: ({ takesOld }, set) =>
       h(Checkbox, {
         label: 'Also take a copy from long before the loss',
-        value: force,
-        onChange: (value) => set({ force: value }),
+        value: takesOld,
+        onChange: (value) => set({ takesOld: value }),
       }),
-    command: ({ force }) => failoverChange(Name, force).command,
-    plan: ({ force }, signal) => planOf([failoverChange(Name, force)], signal, { notice }),
-    run: ({ force }) => begin(failoverChange(Name, force)),
+    command: ({ takesOld }) => failoverChange(Name, takesOld).command,
+    plan: ({ takesOld }, signal) => planOf([failoverChange(Name, takesOld)], signal, { notice }),
+    run: ({ takesOld }) => begin(failoverChange(Name, takesOld)),
   };
 }
 
@@ -173,7 +173,7 @@ export function recoveryButton(volume: VolumeView, project: string | undefined, 
   if (!isLost(volume) || Operation !== undefined) return undefined;
   const look = { right: 'deploy', project } as const;
   if (Recovery === 'failover')
-    return h(ActionButton<{ readonly force: boolean }>, {
+    return h(ActionButton<{ readonly takesOld: boolean }>, {
       ...look,
       label: `Fail over${suffix}`,
       icon: 'play',

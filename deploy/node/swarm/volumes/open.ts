@@ -96,6 +96,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   const volumes: NodeVolumes = stack.use(
     new NodeVolumes({
       ...{ disk, runners, clock, random, log },
+      containers: machine.engine.containers,
       send: async (reported, signal) => {
         const report = { volumes: reported.map((each) => reportedVolume.toWire(each)) };
         await callManager(signal, (client, callOpts) => client.report(report, callOpts));

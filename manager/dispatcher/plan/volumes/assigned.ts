@@ -31,12 +31,13 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
   if (volume === undefined) return undefined;
   // `receiversOf` reads all tasks of the volume's services.
   if (!nodesOf(volume).includes(nodeId) && !receiversOf(view, volume).includes(nodeId)) return undefined;
-  const { id, users, labels, data, standby, losses, operation } = volume;
+  const { id, users, labels, data, mark, standby, losses, operation } = volume;
   return {
     id,
     users,
     ...(labels && { labels }),
     ...(data && { data }),
+    ...(mark && { mark }),
     ...(standby && { standby }),
     ...(losses && { losses }),
     settings: settingLabelsOf(view, volume),

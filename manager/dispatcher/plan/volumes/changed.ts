@@ -37,17 +37,21 @@ function rowChanges({ id, row, previous }: RowEvent<'volume'>, view: StoreView):
     const changed = new Set(nodesOf(previous)).symmetricDifference(new Set(nodesOf(row)));
     return [...changed].map((nodeId) => ({ nodeId, id, isUrgent: false }));
   }
-  const isUrgent = Boolean(row?.operation ?? previous?.operation) || !sameValue(previous?.data, row?.data);
+  const isUrgent =
+    Boolean(row?.operation ?? previous?.operation) ||
+    !sameValue(previous?.data, row?.data) ||
+    Boolean(previous?.standby?.isAwaited);
   const nodes = [previous, row].flatMap((volume) => (volume ? receiversOf(view, volume) : []));
   return [...new Set(nodes)].map((nodeId) => ({ nodeId, id, isUrgent }));
 }
 
-function sentFields({ users, labels, sharedLabels, data, standby, losses, operation }: Volume): object {
+function sentFields({ users, labels, sharedLabels, data, mark, standby, losses, operation }: Volume): object {
   return {
     users,
     labels,
     sharedLabels,
     data,
+    mark,
     standby,
     losses,
     operation: operation && withoutProgress(operation),

@@ -16,6 +16,7 @@ import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts
 import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
 import { getsStandby } from '../../../orchestrator/volumes/operations/standby.ts';
 import { whyStopWaits } from '../../../orchestrator/volumes/operations/stop.ts';
+import { isOutdated, waysOnOf } from '../../../orchestrator/volumes/outdated.ts';
 import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import { isSplit, liveCopiesOf } from '../../../orchestrator/volumes/sharing.ts';
@@ -42,6 +43,7 @@ export function volumeProblems(context: CountedContext, volume: Volume): Problem
   const cause = causedBy && { causedBy };
   const faults = [
     lossOf(context, volume),
+    outdatedOf(context, volume),
     loadFailureOf(context, volume),
     splitOf(context, volume),
     moveFailureOf(context, volume),
@@ -61,7 +63,7 @@ function isStranded(view: StoreView, volume: Volume): boolean {
   return (
     !isPlanned &&
     volume.operation === undefined &&
-    Boolean(promiseOf(view, volume) && whyHeldBack(view, volume))
+    Boolean(promiseOf(view, volume) && (volume.data?.isHeldBack || whyHeldBack(view, volume)))
   );
 }
 
@@ -87,6 +89,19 @@ function lossOf(context: CountedContext, volume: Volume): Fault | undefined {
     summary: `volume ${id}: ${loss}${effect} (${recoveryText(view, volume, nowMs)})`,
     cause: isFailingOver ? `it is failing over to ${nodeNameOf(view.nodes, volume.operation.nodeId)}` : why,
     next,
+  };
+}
+
+function outdatedOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
+  if (!isOutdated(volume)) return undefined;
+  const { State, Message = '' } = stateOf(view, volume, nowMs);
+  if (State !== 'outdated') return undefined;
+  const isNeeded = volume.users.some(({ isBound }) => isBound);
+  return {
+    ...{ key: `outdated/${volume.id}`, kind: 'volume-outdated', level: isNeeded ? 'error' : 'warning' },
+    summary: `volume ${volume.id} has older data than it has had, so its tasks wait for a decision`,
+    cause: Message,
+    next: waysOnOf(view, volume)[0].command,
   };
 }
 
@@ -157,7 +172,7 @@ function stuckOperationOf({ view, nowMs }: ProblemContext, volume: Volume): Faul
 }
 
 function standbyFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
-  if (!getsStandby(view, volume) || !hasLiveData(view, volume)) return undefined;
+  if (!getsStandby(view, volume) || !hasLiveData(view, volume) || isOutdated(volume)) return undefined;
   const { id, standby, operation } = volume;
   const last = outcomeOf(volume, 'standby');
   const waits = isStandbyOld(view, volume, nowMs)

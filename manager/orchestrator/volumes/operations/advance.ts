@@ -121,14 +121,20 @@ function continued(operation: VolumeOperation, nowMs: number): VolumeOperation {
   if (next.kind === 'restore') return { ...next, ...(status && { status }) };
   if (next.step !== 'replicate') return next;
   // The pause has begun after its step, so the copy has all writes from before that step.
-  const standby = { ...next.standby, atMs: stepAtMs, pauseMs: status?.pauseMs ?? 0 };
+  const standby = {
+    ...next.standby,
+    atMs: stepAtMs,
+    pauseMs: status?.pauseMs ?? 0,
+    ...(status?.mark && { mark: status.mark }),
+  };
   return { ...next, nodeId: standby.nodeId, standby };
 }
 
 /** Returns the row after the last step. */
 function completed({ view, nowMs }: Pass, volume: Operating): VolumeRow {
   const { operation } = volume;
-  const written = operation.status?.backup;
+  const { backup, mark } = operation.status ?? {};
+  const written = backup && { ...backup, ...(mark && { mark }) };
   switch (operation.kind) {
     case 'backup':
       return succeeded(

@@ -44,14 +44,17 @@ export function hasLiveData(view: StoreView, volume: Volume): boolean {
 
 /** Returns the volumes that go through the steps of an operation together with this one, including itself. */
 export function peersOf(view: StoreView, volume: Operating): Operating[] {
-  const { id, kind, nodeId, isAutomatic, group } = volume.operation;
+  const { id, kind, nodeId, isAutomatic, group, pausesWith } = volume.operation;
   if (kind === 'restore' && group !== undefined)
     return group
       .flatMap((name) => view.volumes.get(name) ?? [])
       .filter(isOperating)
       .filter(({ operation }) => operation.id === id && sameValue(operation.group, group));
   // An automatic move also takes volumes along that share no task. Each node is the target of one such move at a time.
-  const near = kind === 'move' && isAutomatic ? view.volumes.byNode(nodeId) : groupOf(view, volume);
+  const others = kind === 'move' && isAutomatic ? view.volumes.byNode(nodeId) : undefined;
+  // A round also follows the removal of the service that made its volumes a group.
+  const named = kind === 'standby' ? pausesWith.flatMap((name) => view.volumes.get(name) ?? []) : undefined;
+  const near = others ?? named ?? groupOf(view, volume);
   const isPeer = ({ operation: other }: Operating): boolean =>
     other.id === id && other.kind === kind && other.nodeId === nodeId && other.isAutomatic === isAutomatic;
   return near.filter(isOperating).filter(isPeer);

@@ -60,6 +60,8 @@ function whyNeedless(view: StoreView, peers: readonly Operating[]): string | und
   if (kind === 'standby') return whyRoundIsNeedless(view, peers, pausesWith);
   if (step === 'receive' && reasonToMove(view, peers) === undefined) return `its cause is gone (${reason})`;
   if (!replacesData(kind)) return undefined;
+  if (kind !== 'reset' && peers.some(({ data }) => data?.isHeldBack))
+    return 'the managers have restarted, and the node may still be booting';
   const returned = peers.find((volume) => hasLiveData(view, volume))?.data?.nodeId;
   return returned ? `node ${nodeNameOf(view.nodes, returned)} has returned` : whyRejoined(view, peers);
 }

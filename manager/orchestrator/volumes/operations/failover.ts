@@ -1,9 +1,11 @@
 import { isoTime, MINUTE_MS } from '#proto/base/duration.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { networkIdsOf, type ServiceSpec } from '#proto/types/specs.ts';
-import { standbyIntervalOf } from '#proto/types/volumes/rules.ts';
+import { compareCopies, recordOf } from '#proto/types/volumes/copies.ts';
+import { dataFolderOf, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { isOutdated, oldDataAcceptanceOf } from '../outdated.ts';
 import { waysOutOf } from '../recovery.ts';
 import type { Placed } from './begin.ts';
 import { groupOf } from './group.ts';
@@ -25,23 +27,34 @@ export function isStandbyOld(view: StoreView, volume: VolumeRow, atMs: number): 
 export function whyNoFailover(
   view: StoreView,
   volumes: readonly Placed[],
-  { usage, nowMs, takesAnyAge }: OperationContext & { readonly takesAnyAge?: boolean | undefined },
+  { usage, nowMs, accepted = [] }: OperationContext & { readonly accepted?: readonly string[] | undefined },
 ): string | undefined {
   const [first] = volumes as [Placed];
   const without = volumes.find(({ standby }) => standby === undefined);
   if (without !== undefined || first.standby === undefined)
     return `volume ${without?.id} has no standby copy: ${waysOutOf(view, without ?? first)}`;
-  const { id, nodeId, atMs } = first.standby;
+  const { id, nodeId } = first.standby;
   const apart = volumes.find(({ standby }) => standby?.id !== id || standby.nodeId !== nodeId);
   if (apart !== undefined)
     return `the standby copies of ${first.id} and ${apart.id}, which share a task, are not of one moment: restore or reset one of them first`;
-  const old = takesAnyAge
-    ? undefined
-    : volumes.find((volume) => isStandbyOld(view, volume, lastUpMs(view, volume, nowMs)));
-  if (old !== undefined)
-    return `the standby copy of ${old.id} is of ${isoTime(atMs)}, long before the loss: to take it anyway, run "shoal volume failover --force ${old.id}"`;
+  const isAccepted = volumes.some((volume) => accepted.includes(oldDataAcceptanceOf(volume)));
+  const [danger] = isAccepted ? [] : volumes.flatMap((volume) => oldCopyDangerOf(view, volume, nowMs) ?? []);
+  if (danger !== undefined) return danger;
   const refusal = whyUnsuitable(view, usage, groupOf(view, first), nodeId);
   return refusal && `the standby copy is on ${nodeNameOf(view.nodes, nodeId)}, and ${refusal}`;
+}
+
+/** Describes the danger if a failover would lose more than its owner expects. */
+function oldCopyDangerOf(view: StoreView, volume: Placed, nowMs: number): string | undefined {
+  const { id, standby } = volume;
+  const isOld = isOutdated(volume)
+    ? ['older', 'unknown'].includes(compareCopies(standby?.mark, recordOf(dataFolderOf(volume))))
+    : isStandbyOld(view, volume, lastUpMs(view, volume, nowMs));
+  if (!isOld) return undefined;
+  const age = isOutdated(volume)
+    ? 'before the data with which its node has returned'
+    : 'long before the loss';
+  return `the standby copy of ${id} is of ${isoTime(standby?.atMs ?? 0)}, ${age}: to take it anyway, run "shoal volume failover ${id} --accept ${oldDataAcceptanceOf(volume)}"`;
 }
 
 function lastUpMs({ nodes }: StoreView, { data }: Placed, nowMs: number): number {

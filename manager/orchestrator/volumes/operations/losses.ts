@@ -15,7 +15,6 @@ import { groupOf } from './group.ts';
 import { dataLossOf } from './nodes.ts';
 import type { Operating, VolumeRow } from './operation.ts';
 import { outcomeOf, replacesData } from './operation.ts';
-import { hasAllWrites } from './standby-writers.ts';
 
 /* Keeps the record of the writes that a volume may have lost. */
 
@@ -30,13 +29,12 @@ export function lossesAfter(view: StoreView, volume: Operating, nowMs: number): 
   return loss ? { losses: bounded([...(volume.losses ?? []), loss]) } : {};
 }
 
-/** No client has written to files whose dump is not loaded. */
+/** No client has written to files whose dump is not loaded. To all others, a program on the lost server may have written unseen. */
 function newLossOf(view: StoreView, volume: Operating, nowMs: number): WriteLoss | undefined {
   const { id, kind, isAutomatic, standby } = volume.operation;
   const { nodeId, stamp, pendingLoad } = volume.data ?? {};
   if (!replacesData(kind) || (kind !== 'failover' && !isAutomatic) || !nodeId || !stamp || pendingLoad)
     return undefined;
-  if (kind === 'failover' && hasAllWrites(view, volume)) return undefined;
   const group = groupOf(view, volume);
   const isSilent = standby?.isFenced || dataLossOf(view, nodeId) === undefined;
   return {

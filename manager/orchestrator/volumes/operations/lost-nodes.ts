@@ -90,11 +90,11 @@ function refusalOf(view: StoreView, volume: Volume): string | undefined {
   if (action === 'empty') return undefined;
   const held = whyHeldBack(view, volume);
   if (held !== undefined) return held;
-  if (action === 'standby')
-    return volume.standby && !volume.standby.isFenced ? whyUnfenced(view, volume) : undefined;
+  if (action === 'standby' && volume.standby && !volume.standby.isFenced) return whyUnfenced(view, volume);
   if (action === 'wait') return `volume ${id} waits for the operator: ${waysOutOf(view, volume)}`;
   if (volume.data?.isHeldBack)
-    return `its node has not reported since the managers were stopped, and may have been shut down with them: start it, or ${waysOutOf(view, volume)}`;
+    return `its node has not reported since the managers were stopped or without a quorum, and may still be off or booting. Starting it loses nothing. If it is lost, ${waysOutOf(view, volume)}`;
+  if (action === 'standby') return undefined;
   // The repository may have backups of an earlier volume with this name.
   if (lastBackup === undefined)
     return `volume ${id} has no backup: run "shoal volume reset ${id}" to start empty`;

@@ -4,6 +4,7 @@ import { isAwayForReboot } from '#proto/types/reboot.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { whyOutdated } from '../outdated.ts';
 import { waysOutOf } from '../recovery.ts';
 
 /* Says why a node cannot take part in an operation on a volume. */
@@ -35,7 +36,7 @@ export function whyUnreadable(view: StoreView, volume: Volume): string | undefin
   const loss = lossOf(view, data.nodeId);
   if (loss !== undefined) return `${loss}: bring it back, or ${waysOutOf(view, volume)}`;
   const unconfirmed = `node ${nodeNameOf(view.nodes, data.nodeId)} has not confirmed the directory of volume ${id} yet: try again in a few seconds`;
-  return data.state === 'found' ? unconfirmed : undefined;
+  return data.state === 'found' ? unconfirmed : whyOutdated(view, volume);
 }
 
 /** Returns why a node cannot receive the data of a volume, whatever its tasks need; undefined if it can. */

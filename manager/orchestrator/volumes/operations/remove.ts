@@ -133,6 +133,7 @@ export function withoutData({
   lastBackup: _,
   backupSchedule: _schedule,
   lastPause: _pause,
+  mark: _mark,
   standby: _standby,
   firstStart: _firstStart,
   losses = [],

@@ -6,6 +6,7 @@ import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { isOutdated } from '../outdated.ts';
 import { whyRejoined } from './absences.ts';
 import {
   backupGroupOf,
@@ -58,8 +59,13 @@ interface TargetRequest {
 }
 
 export interface ForceRequest {
-  /** For a move or backup: stops a task although other replicas are down. For a failover: takes the copy although it is old, or newer data may exist. */
+  /** For a move or backup: stops a task although other replicas are down. For a failover: takes the copy although newer data may exist. */
   readonly force?: boolean | undefined;
+}
+
+export interface AcceptRequest {
+  /** The dangers that the user has accepted. */
+  readonly accepted?: readonly string[] | undefined;
 }
 
 interface MoveRequest extends TargetRequest, ForceRequest {
@@ -164,17 +170,19 @@ export function beginBackup(
 export function beginFailover(
   view: StoreView,
   name: string,
-  { force }: ForceRequest,
+  { force, accepted }: ForceRequest & AcceptRequest,
   context: OperationContext,
 ): Started {
   const check = checkFor('fail over', name);
   const volume = findFollowed(view, name, check) as Placed;
+  const group = groupOf(view, volume);
   // Failing rounds are the only sign of a dead disk that has nothing but volumes.
   const isLost = (each: Placed): boolean =>
     !hasLiveData(view, each) ||
     dataFolderOf(each) === undefined ||
+    // A snapshot takes all volumes of its node back, even if the marks of only one show that.
+    group.some((other) => isOutdated(other) && other.data?.nodeId === each.data.nodeId) ||
     Boolean(force && outcomeOf(each, 'standby')?.failures);
-  const group = groupOf(view, volume);
   check(whyBusy(view, group));
   check(
     isLost(volume)
@@ -183,7 +191,7 @@ export function beginFailover(
   );
   check(force ? undefined : whyRejoined(view, group));
   const lost = group.filter(hasData).filter((each) => each.id !== name && isLost(each) && each.standby);
-  check(whyNoFailover(view, [volume, ...lost], { ...context, takesAnyAge: force }));
+  check(whyNoFailover(view, [volume, ...lost], { ...context, accepted }));
   return started(startFailover(view, [volume, ...lost], originOf({ force }, context.nowMs)));
 }
 

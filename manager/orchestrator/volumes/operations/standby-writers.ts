@@ -2,6 +2,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
+import { isOlder, newestOf } from '#proto/types/volumes/copies.ts';
 import type { StandbyCopy } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -29,22 +30,20 @@ function extended(view: StoreView, volume: VolumeRow, copy: StandbyCopy): Standb
   return { ...copy, writers: [...writers.filter((id) => view.services.get(id)), ...added] };
 }
 
-/** Whether no task can have written since the standby copy. Restored managers may have forgotten a start. */
-export function hasAllWrites(view: StoreView, volume: VolumeRow): boolean {
-  const { standby, data } = volume;
-  return (
-    standby?.writers?.length === 0 && !data?.isUnconfirmed && presentWritersOf(view, volume).length === 0
-  );
-}
-
 /** Whether the copy may lack the last writes of a service that is stopped or scaled down. Its tasks may still be ending. */
 export function isOlderThanStop(view: StoreView, volume: VolumeRow): boolean {
   return uncopiedWritersOf(view, volume).some((id) => openTasksOf(view, volume, id).every(isAskedToStop));
 }
 
-/** Whether the copy may lack the last writes of a service whose tasks have all ended. */
+/** Whether the copy may lack the last writes of a service whose tasks have all ended, or of a container outside services. */
 export function lacksLastWrites(view: StoreView, volume: VolumeRow): boolean {
-  return uncopiedWritersOf(view, volume).some((id) => openTasksOf(view, volume, id).length === 0);
+  const { users, standby } = volume;
+  const hasEnded = (id: ServiceId): boolean => openTasksOf(view, volume, id).length === 0;
+  if (uncopiedWritersOf(view, volume).some(hasEnded)) return true;
+  // A removed service is no user any more.
+  const isBehind =
+    isOlder(standby?.mark, newestOf(volume)) || (users.length === 0 && Boolean(standby?.writers?.length));
+  return isBehind && users.every(({ serviceId }) => hasEnded(serviceId));
 }
 
 /** Jobs count only when they are stopped: a copy after each run would pause the other tasks more often than the interval says. */

@@ -11,6 +11,8 @@ import { stateOf, volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { servicesOfStack, stackOf } from '../../stacks.ts';
+import { withoutLostWitness } from '../cold-start.ts';
+import { isOutdated } from '../outdated.ts';
 import { isFailoverSuspended, vitalManagersOf, whyHeldBack, withHeldRestore } from './absences.ts';
 import { tasksOfEarlierCopies, usageWithArrivals } from './arrivals.ts';
 import { hasData, hasLiveData, type Placed } from './begin.ts';
@@ -71,6 +73,7 @@ function planCopy(view: StoreView, volume: Volume, context: OperationContext): P
     withNewWriters(view, volume) ??
     withoutUnwantedFence(view, volume) ??
     withHeldRestore(view, volume) ??
+    withoutLostWitness(view, volume) ??
     (isIdle ? withoutUnwanted(view, volume) : undefined);
   if (row !== undefined) return { changes: [put(row)] };
   return isIdle ? planRound(view, volume, context) : EMPTY_PLAN;
@@ -115,7 +118,7 @@ function withoutUnwanted(view: StoreView, volume: Volume): VolumeRow | undefined
   return isWanted ? undefined : { ...without, outcomes: majorOutcomesOf(volume) };
 }
 
-/** Whether rounds renew a volume's copy. Data that no service uses does not change. */
+/** Whether rounds renew a volume's copy at its interval. */
 export function getsStandby(view: StoreView, volume: Volume): volume is Placed {
   const isUsed =
     hasData(volume) &&
@@ -125,9 +128,26 @@ export function getsStandby(view: StoreView, volume: Volume): volume is Placed {
   return isUsed && intervalOf(view, volume) !== undefined;
 }
 
+/** Whether a volume has a copy, but no service. Only a write that the managers know of renews such a copy. */
+function isLeftWithCopy(volume: Volume): volume is Placed {
+  const isBound = volume.users.some((user) => user.isBound);
+  return hasData(volume) && volume.standby !== undefined && !volume.data.pendingLoad && !isBound;
+}
+
+/** Returns the volumes that a round must consider. Without a service, those of the last round stay together for the next one. */
+function roundGroupOf(view: StoreView, volume: Placed): Volume[] {
+  if (!isLeftWithCopy(volume)) return groupOf(view, volume);
+  const { data, standby } = volume;
+  return view.volumes
+    .byNode(data.nodeId)
+    .filter((other) => other.standby?.id === standby?.id && other.standby?.nodeId === standby?.nodeId)
+    .filter(isLeftWithCopy);
+}
+
 function planRound(view: StoreView, volume: Volume, context: OperationContext): Plan {
   if (
-    !getsStandby(view, volume) ||
+    !(getsStandby(view, volume) || (isLeftWithCopy(volume) && lacksLastWrites(view, volume))) ||
+    volume.standby?.isAwaited ||
     !hasLiveData(view, volume) ||
     (whyUnreadable(view, volume) ?? whyHeldBack(view, volume)) !== undefined ||
     dataFolderOf(volume) === undefined
@@ -136,10 +156,11 @@ function planRound(view: StoreView, volume: Volume, context: OperationContext): 
   const { nowMs } = context;
   const dueMs = dueAtMs(view, volume);
   if (dueMs > nowMs) return waitUntil(dueMs);
-  const [group, source] = [groupOf(view, volume), volume.data.nodeId];
-  if (group.some(isOperating)) return EMPTY_PLAN;
+  const [group, source] = [roundGroupOf(view, volume), volume.data.nodeId];
+  if (group.some(isOperating) || group.some(isOutdated)) return EMPTY_PLAN;
   const members = group.filter(
-    (each): each is Placed => getsStandby(view, each) && each.data.nodeId === source,
+    (each): each is Placed =>
+      (getsStandby(view, each) || isLeftWithCopy(each)) && each.data.nodeId === source,
   );
   const choice = standbyTargetOf(view, group, source, context);
   const rows = startRound(view, members, 'nodeId' in choice ? choice.nodeId : source, nowMs);

@@ -65,6 +65,12 @@ function lackOf(context: FlawContext, group: Group, volume: Placed): Flaw | unde
       cause: `no node has reported volume ${id} since the swarm was restored or recovered`,
       next,
     };
+  if (volume.data.isHeldBack)
+    return {
+      kind: 'copy',
+      cause: `the node of volume ${id} has not reported since the managers were without a quorum`,
+      next,
+    };
   if (action === 'wait')
     return {
       kind: 'policy',

@@ -205,6 +205,7 @@ function runningOf({ writers }: Pick<Lineage, 'writers'>): Writer[] {
 type Commit = Partial<Pick<VolumeOutcome, 'kind' | 'isAutomatic'>>;
 
 function lastCommitOf(volume: Volume | undefined): Commit {
+  if (volume?.data?.isKept) return { kind: 'restore' };
   return (
     volume?.outcomes.findLast(
       ({ kind, error }) => error === undefined && kind !== 'backup' && kind !== 'standby',

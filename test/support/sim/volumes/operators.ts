@@ -1,3 +1,4 @@
+import { waysOnOf } from '#manager/orchestrator/volumes/outdated.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
@@ -88,6 +89,16 @@ export class VolumeOperators {
       if (isLost && standby) await this.#replace(id, 'failover');
       if (isLost) await this.#replace(id, lastBackup ? 'restore' : 'reset');
     }
+  }
+
+  /** Mostly follows the advice of `status` about a volume whose node has returned with older data. Otherwise keeps that. */
+  async decideAbout(volume: Volume): Promise<void> {
+    const [view, { id }] = [this.#cluster.view(), volume];
+    const verb = view && this.#cluster.random.next() < 0.7 && waysOnOf(view, volume)[0].command.split(' ')[2];
+    if (verb === 'failover' || verb === 'restore') return await this.#replace(id, verb);
+    for (const each of this.#volumes()) this.#cluster.ledger.permit(each.id, 'restore');
+    const accepted = [`old-data:${id}`];
+    await this.#operators.try(`keep ${id}`, ({ control }) => control.volumes.keep(id, { accepted }));
   }
 
   /** Whether the two volumes of `db` are on different nodes. That happens while no service mounts both. */

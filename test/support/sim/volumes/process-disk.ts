@@ -27,6 +27,7 @@ export function diskFor(
     claim: (claims) => owner.gone || disk.claim(claims),
     forgetRemoval: (name) => owner.gone || disk.forgetRemoval(name),
     stamp: (...args) => later(() => disk.stamp(...args)),
+    mark: (...args) => later(() => disk.mark(...args)),
     setAside: (...args) => later(() => disk.setAside(...args)),
     remove: (...args) => later(() => disk.remove(...args)),
     removeAside: (...args) => later(() => disk.removeAside(...args)),

@@ -7,6 +7,7 @@ import { pick } from '../cluster/random-specs.ts';
 import { allGo, depart, oneGoes } from './absences.ts';
 import { VolumeOperators } from './operators.ts';
 import { testPromise } from './promises.ts';
+import { cutPowerOfAll, returnFromSnapshot } from './returns.ts';
 import { nodeWithData } from './writing.ts';
 
 /** A move takes some seconds, and a node is down after 15. */
@@ -19,7 +20,14 @@ const LOSSES = 2;
 const WRITE_EVERY_MS = 3_000;
 
 /** What happens to the node of some data in a cluster at rest. */
-const EVENTS = { loss: testPromise, absence: oneGoes, 'absence of all': allGo, reboot: rebootData };
+const EVENTS = {
+  loss: testPromise,
+  absence: oneGoes,
+  'absence of all': allGo,
+  reboot: rebootData,
+  snapshot: returnFromSnapshot,
+  'power cut of all': cutPowerOfAll,
+};
 export type VolumeEvent = keyof typeof EVENTS;
 export const VOLUME_EVENTS = Object.keys(EVENTS) as VolumeEvent[];
 

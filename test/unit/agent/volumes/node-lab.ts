@@ -30,6 +30,8 @@ export class NodeLab implements AsyncDisposable {
   readonly reports: (readonly ReportedVolume[])[] = [];
   /** The images that were fetched and the steps that were run, in order. */
   readonly work: string[] = [];
+  /** Such as `restart c1`. */
+  readonly containerActions: string[] = [];
   readonly #records = new Map<TaskId, TaskRecord>();
   sendError: Error | undefined;
   imageError: Error | undefined;
@@ -108,6 +110,10 @@ export class NodeLab implements AsyncDisposable {
     const volumes: NodeVolumes = new NodeVolumes({
       ...{ disk, clock, random: seededRandom(1), log: nullLog },
       runners,
+      containers: {
+        restart: async (id) => void this.containerActions.push(`restart ${id}`),
+        stop: async (id) => void this.containerActions.push(`stop ${id}`),
+      },
       send: async (report) => {
         this.sends++;
         if (this.sendError) throw this.sendError;

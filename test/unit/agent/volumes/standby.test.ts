@@ -29,34 +29,6 @@ for (const recorded of [2, 3])
     });
   });
 
-for (const [kind, step] of [
-  ['standby', 'copy'],
-  ['backup', 'prepare'],
-] as const)
-  test(`a disk that is older than the standby copy is not read for a ${kind}, until the copy is given up`, async (t) => {
-    await using lab = new NodeLab();
-    await lab.assign(volumeOf(dataOf(1, { state: 'new' })));
-    const copied: number[] = [];
-    lab.runner = async ({ operation }) => {
-      copied.push(operation.id);
-      return {};
-    };
-    const settings = { 'shoal.volume.standby': '1m' };
-    // The disk knows nothing of round 3.
-    for (const [id, recorded] of [
-      [1, 0],
-      [2, 1],
-      [4, 3],
-      [5, 3],
-      [6, 0],
-    ] as const) {
-      const operation = operationOf(kind, step, { id, stamp: stampOf(1) });
-      const standby = recorded > 0 && { standby: { ...copyOf(recorded), nodeId: OTHER } };
-      await lab.assign(volumeOf(dataOf(1), { operation, settings, ...standby }));
-    }
-    t.deepEqual(copied, [1, 2, 6]);
-  });
-
 test('a round that fails halfway leaves the last good copy', async (t) => {
   await using lab = new NodeLab();
   for (const id of [1, 2]) await fetchRound(lab, id);

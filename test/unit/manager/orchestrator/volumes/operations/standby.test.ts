@@ -133,14 +133,14 @@ test('failover: a node that returns in time keeps its data, its task and its lea
   );
 });
 
-test('failover: a copy that was not renewed for long needs --force', (t) => {
+test('failover: a copy that was not renewed for long is a danger', (t) => {
   const { cluster, other } = withCopy(AUTOMATIC);
   cluster.stall('upload');
   cluster.advance(60 * MINUTE_MS);
   cluster.lose('a');
-  t.regex(cluster.obstacle('data'), /long before the loss.*failover --force data/);
-  t.throws(() => failOver(cluster), { message: /--force/ });
-  failOver(cluster, true);
+  t.regex(cluster.obstacle('data'), /long before the loss.*failover data --accept old-data:data/);
+  t.throws(() => failOver(cluster, true), { message: /--accept/ });
+  cluster.request((view, context) => beginFailover(view, 'data', { accepted: ['old-data:data'] }, context));
   t.regex(cluster.describe('data'), new RegExp(`^${other} 2 ready`));
 });
 
@@ -163,7 +163,7 @@ test('a backup in the mode pause stops no task', (t) => {
   t.is(cluster.tasks(db).length, 1);
 });
 
-test('standby: a stop refreshes the copy at once, and a start without the node tells if that has not succeeded', (t) => {
+test('standby: a stop refreshes the copy at once, and a start without the node warns of a loss', (t) => {
   for (const isCopied of [true, false]) {
     const { cluster, db } = withCopy({ ...AUTOMATIC, 'shoal.volume.standby': '1h' });
     const losses = () =>
@@ -177,7 +177,7 @@ test('standby: a stop refreshes the copy at once, and a start without the node t
     t.is((cluster.volume('data').standby?.atMs ?? 0) >= stopMs, isCopied);
     t.deepEqual(losses(), []);
     cluster.lose('a');
-    t.regex(losses().join(), isCopied ? /by its standby copy$/ : /can lose writes/);
+    t.regex(losses().join(), /by its standby copy, which can lose writes/);
   }
 });
 
@@ -187,7 +187,7 @@ function scale(cluster: OperatedCluster, id: ServiceId, replicas: number): void 
   cluster.advance(MINUTE_MS);
 }
 
-test('standby: scaling to 0 refreshes the copy once, and a failover to that copy loses nothing', (t) => {
+test('standby: scaling to 0 refreshes the copy once, and a failover reports what a program on the server may have written since', (t) => {
   const { cluster, db, other } = withCopy({ ...AUTOMATIC, 'shoal.volume.standby': '1h' });
   const atMs = cluster.nowMs;
   scale(cluster, db, 0);
@@ -195,7 +195,7 @@ test('standby: scaling to 0 refreshes the copy once, and a failover to that copy
   t.false(isOlderThanStop(cluster.view, cluster.volume('data')));
   cluster.lose('a');
   scale(cluster, db, 1);
-  t.like(cluster.volume('data'), { data: { nodeId: other }, losses: undefined });
+  t.like(cluster.volume('data'), { data: { nodeId: other }, losses: [{ fromMs: atMs }] });
 });
 
 test('standby: a task that ran during or after the last refresh counts as a loss, although it is deleted', (t) => {

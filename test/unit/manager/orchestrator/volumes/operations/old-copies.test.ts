@@ -1,0 +1,183 @@
+import test from 'ava';
+import { findProblems } from '#manager/observe/status/problems/find.ts';
+import { coldStartUpdate } from '#manager/orchestrator/volumes/cold-start.ts';
+import { keepOlderData } from '#manager/orchestrator/volumes/operations/keep.ts';
+import { beginBackup, beginFailover, beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { planReport } from '#manager/volumes/reports.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import type { VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
+import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
+
+const AUTOMATIC = { 'shoal.volume.on-node-loss': 'standby', 'shoal.volume.standby': '1h' };
+const ACCEPTED = { accepted: ['old-data:data'] };
+
+/** The data is on a. Its standby copy has the mark 5. */
+class Lab extends OperatedCluster {
+  readonly db;
+  readonly other: NodeId;
+
+  constructor(labels: LabelMap = AUTOMATIC, volumes = ['data']) {
+    super();
+    this.db = this.database(volumes, labels);
+    this.advance(MINUTE_MS);
+    this.other = this.volume('data').standby?.nodeId as NodeId;
+    this.changeVolume('data', ({ standby }) =>
+      standby ? { standby: { ...standby, mark: this.markOf(5) } } : {},
+    );
+  }
+
+  markOf(count: number): WriteMark {
+    return { ...(this.volume('data').data?.stamp as VolumeStamp), count, atMs: count * 1_000 };
+  }
+
+  reportOf(node: string, report: Partial<ReportedVolume>): void {
+    const others = this.view.volumes
+      .byNode(node as NodeId)
+      .filter(({ id }) => id !== 'data')
+      .map(({ id, copies }) => ({ name: id, asides: [], ...copies.find(({ nodeId }) => nodeId === node) }));
+    const volumes = [{ name: 'data', asides: [], ...report }, ...others];
+    this.commit(planReport(this.view, { nodeId: node as NodeId, volumes }, this.nowMs).changes);
+    this.settle();
+  }
+
+  reportMark(count: number, isOutdated = false): void {
+    const { uid, generation } = this.markOf(count);
+    this.reportOf('a', {
+      folder: { stamp: { uid, generation }, mark: this.markOf(count), ...(isOutdated && { isOutdated }) },
+    });
+  }
+
+  /** The data has reached the mark 9, and returns with this one. */
+  returnWith(count: number): this {
+    this.reportMark(9);
+    this.reportMark(count, true);
+    return this;
+  }
+
+  startCold(): void {
+    this.commit(coldStartUpdate(this.view).changes);
+    this.settle();
+  }
+
+  get problem() {
+    return findProblems({ view: this.view, nowMs: this.nowMs }).find(
+      ({ kind }) => kind === 'volume-outdated',
+    );
+  }
+}
+
+test('snapshot: status advises the newer standby copy, nothing copies the old data, and the failover reports its loss', (t) => {
+  const lab = new Lab({ ...AUTOMATIC, ...REPOSITORY }, ['data', 'wal']).returnWith(3);
+  t.is(lab.volume('data').mark?.count, 9);
+  t.like(lab.problem, { level: 'error', next: 'shoal volume failover data' });
+  t.regex(
+    lab.problem?.cause ?? '',
+    /loses nothing.*volume failover data.*volume keep data --accept old-data:data/,
+  );
+  const before = lab.volume('wal').standby;
+  lab.advance(120 * MINUTE_MS);
+  t.deepEqual(lab.volume('wal').standby, before);
+  t.throws(() => beginBackup(lab.view, 'data', lab.context), { message: /returned with older data/ });
+  t.throws(() => beginMove(lab.view, 'wal', {}, lab.context), { message: /returned with older data/ });
+});
+
+test('snapshot: a failover takes all volumes of the task, although only one is known to be older', (t) => {
+  const lab = new Lab(AUTOMATIC, ['data', 'wal']).returnWith(3);
+  lab.request((view, context) => beginFailover(view, 'data', {}, context));
+  for (const name of ['data', 'wal'])
+    t.like(lab.volume(name), { data: { nodeId: lab.other }, losses: [{ kind: 'failover' }] });
+  t.is(lab.problem, undefined);
+});
+
+test('snapshot: if it is newer than the standby copy, status advises to keep it, and a failover is a danger', (t) => {
+  const lab = new Lab().returnWith(7);
+  t.is(lab.problem?.next, 'shoal volume keep data --accept old-data:data');
+  t.throws(() => beginFailover(lab.view, 'data', { force: true }, lab.context), {
+    message: /--accept old-data:data/,
+  });
+  t.notThrows(() => beginFailover(lab.view, 'data', ACCEPTED, lab.context));
+});
+
+test('snapshot: keeping it needs the danger, and makes it a new generation that counts as a restore', (t) => {
+  const lab = new Lab();
+  t.throws(() => keepOlderData(lab.view, 'data', ACCEPTED, lab.nowMs), { message: /nothing to decide/ });
+  lab.returnWith(3);
+  t.throws(() => keepOlderData(lab.view, 'data', { accepted: ['old-data:other'] }, lab.nowMs), {
+    message: /DANGER \(old-data:data\)/,
+  });
+  lab.commit(keepOlderData(lab.view, 'data', ACCEPTED, lab.nowMs));
+  t.like(lab.volume('data'), {
+    standby: undefined,
+    data: { replacement: { kind: 'restore', asOfMs: 3_000 } },
+  });
+  lab.settle();
+  t.is(lab.describe('data'), 'a 2 ready');
+  t.is(lab.problem, undefined);
+});
+
+test('snapshot of the only manager: tasks wait for the standby node, and only that can tell of a newer copy', (t) => {
+  const lab = new Lab();
+  lab.stall('copy');
+  lab.release('a', '0.7.0', true);
+  lab.reportMark(5);
+  lab.startCold();
+  lab.reportOf(lab.other === 'b' ? 'c' : 'b', { hasStandby: true, standbyMark: lab.markOf(99) });
+  t.like(lab.volume('data'), { mark: { count: 5 }, standby: { isAwaited: true } });
+  lab.reportOf(lab.other, { hasStandby: true, standbyMark: lab.markOf(20) });
+  t.like(lab.volume('data'), { mark: { count: 20 }, standby: { isAwaited: undefined, mark: { count: 20 } } });
+  lab.startCold();
+  lab.lose(lab.other);
+  t.falsy(lab.volume('data').standby?.isAwaited);
+});
+
+test('cold start: a node that has not reported since is never replaced by itself, but after its report it is', (t) => {
+  const lab = new Lab();
+  lab.startCold();
+  lab.lose('a');
+  lab.advance(600 * MINUTE_MS);
+  t.is(lab.describe('data'), 'a 1 ready');
+  t.regex(lab.obstacle('data'), /may still be off or booting.*"shoal volume failover data"/);
+  t.notThrows(() => beginFailover(lab.view, 'data', {}, lab.context));
+  lab.nodeState('a', 'ready');
+  lab.reportMark(6);
+  lab.advance(MINUTE_MS);
+  lab.lose('a');
+  t.is(lab.volume('data').data?.nodeId, lab.other);
+});
+
+test('cold start: an automatic failover that had begun before is withdrawn', (t) => {
+  const lab = new Lab();
+  lab.stall('copy');
+  lab.lose('a');
+  t.is(lab.volume('data').operation?.kind, 'failover');
+  lab.startCold();
+  t.is(lab.describe('data'), 'a 1 ready');
+});
+
+test('standby: the removal of a service refreshes the copies of its volumes once, and together', (t) => {
+  const lab = new Lab(AUTOMATIC, ['data', 'wal']);
+  const atMs = lab.nowMs;
+  lab.removeService(lab.db);
+  lab.settle();
+  lab.advance(120 * MINUTE_MS);
+  const [data, wal] = ['data', 'wal'].map((name) => lab.volume(name).standby);
+  t.deepEqual(lab.volume('data').users, []);
+  t.like(data, { id: wal?.id, writers: [] });
+  t.true(data !== undefined && data.atMs >= atMs && data.atMs < atMs + MINUTE_MS);
+});
+
+test('standby: a container outside services that writes to a stopped volume refreshes the copy at once', (t) => {
+  const lab = new Lab();
+  lab.scale(lab.db, 0);
+  lab.advance(MINUTE_MS);
+  lab.changeVolume('data', ({ standby }) =>
+    standby ? { standby: { ...standby, mark: lab.markOf(5) } } : {},
+  );
+  lab.stall('copy');
+  lab.reportMark(5);
+  t.is(lab.volume('data').operation, undefined);
+  lab.reportMark(6);
+  t.is(lab.volume('data').operation?.kind, 'standby');
+});
