@@ -5,6 +5,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { isActive, type SlotKey } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { ServiceState } from './service-state.ts';
+import { isGone, isRunning } from './slots.ts';
 
 /** Returns how a service and its tasks differ between two views; undefined if they do not. */
 export function serviceDifference(
@@ -29,6 +30,7 @@ export function serviceDifference(
         ...(oldNode !== undefined && { From: oldNode }),
         ...(newNode !== undefined && { To: newNode }),
         ...(is && newNode === undefined && { Reason: is.status.error ?? 'waits for a node' }),
+        ...(newNode === undefined && was && staysInDrain(after, was) && { Stays: true as const }),
       },
     ];
   });
@@ -37,6 +39,11 @@ export function serviceDifference(
   const kept = [...to].filter(([key, task]) => from.get(key)?.id === task.id).length;
   const started = tasks.filter(({ Action }) => Action === 'start').length;
   return { Name: service.spec.name, Action: action, Tasks: tasks, Kept: kept - started };
+}
+
+function staysInDrain({ tasks, nodes }: StoreView, { id, nodeId }: Task): boolean {
+  const [task, node] = [tasks.get(id), nodeId && nodes.get(nodeId)];
+  return task !== undefined && isRunning(task) && !isGone(node) && node?.spec.availability === 'drain';
 }
 
 export function presentService({ services }: StoreView, id: ServiceId): Service | undefined {

@@ -63,6 +63,8 @@ export interface TaskPlan {
   readonly To?: string;
   /** Why no node was found, or a lost task is not replaced. */
   readonly Reason?: string;
+  /** The old task keeps running on its draining node, because no other was found. */
+  readonly Stays?: true;
 }
 
 /** What changes for one followed volume, in the response of POST /shoal/plan. */

@@ -12,6 +12,8 @@ export function noticesOf({
   const others = Services.filter(({ Name }) => !Interrupted.includes(Name));
   const notices = [
     ...stranded.map(({ Name, Tasks }) => {
+      if (Tasks.some(({ Stays }) => Stays))
+        return `${Name} cannot leave its node, so the drain cannot finish.`;
       const count = Tasks.filter(({ Reason }) => Reason !== undefined).length;
       return `${Name} lacks ${counted(count, 'task')} until a node can run ${count === 1 ? 'it' : 'them'}.`;
     }),

@@ -115,7 +115,7 @@ function misfitReason(state: ServiceState, task: Task): string | undefined {
   if (leavesWithHost(state.view, task))
     return 'waits to be replaced: so is the task whose namespaces it shares';
   const misfit = state.misfitOf(task);
-  if (misfit === 'drained') return 'waits to be moved: its node is drained';
+  if (misfit === 'drained') return 'waits to be moved: its node is draining';
   if (misfit === 'unsuitable') return 'waits to be moved: its node no longer satisfies the placement';
   if (!state.isOutdated(task)) return undefined;
   return `runs an earlier spec: ${currentUpdateOf(state.service)?.message ?? 'its update has not begun'}`;

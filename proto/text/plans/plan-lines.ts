@@ -30,7 +30,8 @@ function serviceLines({ Name, Action, Tasks, Kept }: ServicePlan): string[] {
   return [`service ${Name}: ${action}${inPlace}`, ...Tasks.map(taskLine), ...kept];
 }
 
-export function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
+export function taskLine({ Name, Action, From, To, Reason, Stays }: TaskPlan): string {
+  if (Stays) return `  ${Name}: keeps running on ${From}, and finds no other node: ${Reason}`;
   if (Action === 'remove' && Reason !== undefined) return `  ${Name}: lost with ${From}: ${Reason}`;
   if (Reason !== undefined) return `  ${Name}: ${Action}, finds no node: ${Reason}`;
   if (Action === 'remove') return `  ${Name}: remove${From === undefined ? '' : ` from ${From}`}`;

@@ -182,7 +182,10 @@ scene(
       await nextCopy(cluster, 'db');
     }
     const expected = await loseSource(given);
-    t.regex((await cluster.tryShoal('m1', ['status'])).out, /standby copy.*shoal volume failover db/s);
+    t.regex(
+      (await cluster.tryShoal('m1', ['status'])).out,
+      /loses nothing.*shoal volume failover db.*standby copy/s,
+    );
     await cluster.shoal('m1', ['volume', 'failover', 'db']);
     await requireWhole(t, db, expected);
   },

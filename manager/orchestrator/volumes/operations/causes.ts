@@ -32,7 +32,7 @@ export function reasonToLeave(view: StoreView, volume: Placed): string | undefin
   const { nodeId } = volume.data;
   const node = view.nodes.get(nodeId);
   if (node === undefined) return undefined;
-  if (node.spec.availability === 'drain') return `node ${nodeNameOf(view.nodes, nodeId)} is drained`;
+  if (node.spec.availability === 'drain') return `node ${nodeNameOf(view.nodes, nodeId)} is draining`;
   for (const { serviceId, specVersion, slot } of nextTasksOf(view, [volume])) {
     const service = view.services.get(serviceId);
     const revision = view.revision(serviceId, specVersion);

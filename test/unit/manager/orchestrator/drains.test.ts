@@ -2,6 +2,8 @@ import test from 'ava';
 import { Picture } from '#manager/observe/feed/picture.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { drainStateOf, remaindersOf } from '#manager/orchestrator/nodes/drain.ts';
+import { serviceDifference } from '#manager/orchestrator/plan-difference.ts';
+import { taskLine } from '#proto/text/plans/plan-lines.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { DRAIN_LABELS } from '#proto/types/settings/table.ts';
@@ -80,6 +82,14 @@ for (const order of ORDERS) {
     t.deepEqual(verdict(cluster).slice(0, 2), ['draining', 'web blocked']);
   });
 }
+
+test('drain: its plan says that a task with nowhere to go keeps running', (t) => {
+  const { cluster, web } = pinned();
+  const before = cluster.view;
+  drain(cluster);
+  const lines = serviceDifference(before, cluster.view, web)?.Tasks.map(taskLine);
+  t.regex(lines?.join() ?? '', /^ {2}web\.1: keeps running on a, and finds no other node: no suitable node/);
+});
 
 test("drain: Docker's drain keeps a deployed service with nowhere to go, and stops one of Docker's", (t) => {
   const counts = [COMPOSE, {}].map((labels) => {

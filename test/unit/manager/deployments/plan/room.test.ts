@@ -1,5 +1,6 @@
 import test from 'ava';
 import { taskWarningsOf } from '#manager/deployments/api/task-warnings.ts';
+import { DRAIN_LABELS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { JOB, type Parts, SimulatedStack, spec } from './simulated-stack.ts';
 
@@ -74,4 +75,16 @@ test('an update outside a deployment passes over the replica that waits', (t) =>
   sim.advance(60_000);
   t.is(sim.images(), 'web:2 web:2');
   t.is(sim.view.services.get(sim.idOf('web'))?.update?.state, 'completed');
+});
+
+test('a task that a drain keeps is not stopped for a version that finds no node, and holds up no other service', (t) => {
+  const sim = new SimulatedStack();
+  sim.node('c');
+  sim.deploy([spec('web:1'), spec('worker:1', ON_C)]);
+  sim.node('c', { availability: 'drain', labels: DRAIN_LABELS });
+  sim.advance(600_000);
+  sim.keepRunning('worker', 1);
+  t.is(sim.deploy([spec('web:2'), spec('worker:1', ON_C)]), 'succeeded');
+  t.is(sim.deploy([spec('web:3'), spec('worker:3', ON_C)]), 'rolled-back');
+  t.is(sim.images(), 'web:2 worker:1');
 });

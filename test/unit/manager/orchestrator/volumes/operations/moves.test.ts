@@ -77,7 +77,7 @@ test('move: a failure of one volume ends the move of all, and the task runs on t
   t.is(cluster.describe('data'), 'a 1 ready');
   t.is(cluster.outcomeOf('data', 'move')?.error, 'volume wal, which goes with it, failed: no room');
   t.is(cluster.describeTasks(db), '1:db:1@a');
-  t.regex(cluster.obstacle('data'), /node a is drained, .* will be tried again: .*no room/);
+  t.regex(cluster.obstacle('data'), /node a is draining, .* will be tried again: .*no room/);
 });
 
 test('drain: retries wait twice as long each time, and try the targets in turn', (t) => {
@@ -166,7 +166,7 @@ test('drain: without a target the task keeps running, and moves when memory is f
   t.is(cluster.describeTasks(db), '1:db:1@a');
   t.regex(
     cluster.obstacle('data'),
-    /^node a is drained, but volume data cannot move: .*insufficient resources/,
+    /^node a is draining, but volume data cannot move: .*insufficient resources/,
   );
   cluster.scale(big, 1);
   cluster.settle();
