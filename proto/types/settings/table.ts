@@ -1,4 +1,5 @@
 import { LIMITS } from '../../base/limits.ts';
+import { KEEP_TASKS_LABEL } from '../drain.ts';
 import { CONNECTIONS } from './backup-types.ts';
 import { DNS_NODE_SETTINGS, DNS_SETTINGS } from './dns-table.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
@@ -260,7 +261,7 @@ export const NODE_SETTINGS = {
     help: 'If any manager has `true`, `shoal deploy` builds on no other manager, and never on one with `false`. The same holds among workers, for the builds of members.',
   },
   keepsTasks: {
-    label: 'shoal.drain.keep-tasks',
+    label: KEEP_TASKS_LABEL,
     type: types.BOOLEAN,
     help: 'A drain stops no task that has nowhere to go. `shoal node drain` and the console set it, and the end of the drain removes it.',
   },
@@ -281,9 +282,6 @@ export const NODE_SETTINGS = {
     help: 'This worker replaces a manager that has been lost for this time.',
   },
 } as const satisfies Record<string, Setting>;
-
-/** What Shoal's own clients add to a node that they drain. */
-export const DRAIN_LABELS: Readonly<Record<string, string>> = { [NODE_SETTINGS.keepsTasks.label]: 'true' };
 
 export const SWARM_SETTINGS = {
   ...INHERITED_SETTINGS,

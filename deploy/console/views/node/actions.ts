@@ -1,7 +1,7 @@
 import { h } from 'preact';
 import { type Prepared, prepared } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
-import { DRAIN_LABELS } from '#proto/types/settings/table.ts';
+import { DRAIN_LABELS } from '#proto/types/drain.ts';
 import { request, send } from '../../client/api.ts';
 import { commandLine } from '../../model/format.ts';
 import { availabilityCommand, joinCommand, joinTokenCommand } from '../../model/node/commands.ts';

@@ -4,9 +4,9 @@ import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { drainStateOf, remaindersOf } from '#manager/orchestrator/nodes/drain.ts';
 import { serviceDifference } from '#manager/orchestrator/plan-difference.ts';
 import { taskLine } from '#proto/text/plans/plan-lines.ts';
+import { DRAIN_LABELS } from '#proto/types/drain.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { DRAIN_LABELS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { MINUTE_MS, OperatedCluster } from './volumes/operations/operated-cluster.ts';
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { taskWarningsOf } from '#manager/deployments/api/task-warnings.ts';
-import { DRAIN_LABELS } from '#proto/types/settings/table.ts';
+import { DRAIN_LABELS } from '#proto/types/drain.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { JOB, type Parts, SimulatedStack, spec } from './simulated-stack.ts';
 
