@@ -101,6 +101,15 @@ const CELLS = Object.entries(CLIENTS).flatMap(([client, send]) =>
 const CUT_SUCCESS = /^(closes|resets)-in-(.*body|chunks)$/;
 const isShoal = ({ name }: ComparedProxy): boolean => name.startsWith('Shoal');
 
+/**
+ * HAProxy takes any end of the connection for the end of a body that has neither length nor chunks. Version 2.6 lifts the route's
+ * timeout for such a body only once the request has been sent.
+ */
+function mayLookComplete(behaviour: string, cell: string, proxy: ComparedProxy): boolean {
+  if (behaviour === 'resets-in-unsized-body') return true;
+  return behaviour === 'hangs-in-unsized-body' && cell.startsWith('upload') && proxy.name.includes('2.6');
+}
+
 /** The client's patience begins when a task has the request. On a busy machine, it could otherwise leave before it has sent that. */
 async function ask(
   { name, send, bodyBytes }: (typeof CELLS)[number],
@@ -150,8 +159,8 @@ for (const [row, behaviour] of Object.keys(BEHAVIOURS).entries())
       );
       for (const { proxy, outcome, runs } of own) {
         t.true(runs <= (mayRepeat ? 2 : 1), `${name} at ${proxy.name} ran ${runs} times`);
-        // HAProxy takes any end of the connection for the end of a body that has neither length nor chunks.
-        if (behaviour !== 'resets-in-unsized-body') t.not(outcome, 'wrong body', `${name} at ${proxy.name}`);
+        if (!mayLookComplete(behaviour, name, proxy))
+          t.not(outcome, 'wrong body', `${name} at ${proxy.name}`);
       }
     }
   });
