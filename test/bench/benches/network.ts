@@ -9,6 +9,7 @@ import {
 } from '../network/comparison.ts';
 import { NetworkLab } from '../network/network-lab.ts';
 import { reaches } from '../network/reach.ts';
+import { ruleChanges } from '../network/rule-change.ts';
 import type { Peer } from '../peers/peer.ts';
 import { goFirst } from '../raft/go-first.ts';
 import type { Bench, Sample } from '../subject.ts';
@@ -27,6 +28,14 @@ const PEER: Peer = {
 const ROUNDS = 9;
 const MESH = 'through the routing mesh, to a task on another node';
 const PROXY_GOALS = { rate: 0.95, cpu: 0.9 };
+
+function byRules(kind: 'new' | 'stream', unit: Comparison['unit'], what: string): Comparison {
+  return {
+    ...{ name: `rules-${kind}`, meaning: `network rules on 100 services: ${what}`, unit },
+    ours: (lab) => lab.amongServices('with rules', kind),
+    peers: { open: { load: (lab) => lab.amongServices('without rules', kind), rate: 0.95 } },
+  };
+}
 
 const COMPARISONS: readonly Comparison[] = [
   byRequests('vip-kept', 'virtual address, task on another node, connections kept', ['kept', 'vip'], {
@@ -49,6 +58,8 @@ const COMPARISONS: readonly Comparison[] = [
   }),
   byStream('tcp', 'one TCP connection between nodes, virtual address', 'vip', { rate: 0.97 }),
   byStream('wireguard', 'the same in a cluster with WireGuard', 'wireguard', {}),
+  byRules('stream', 'Mbit/s', 'one TCP connection between nodes'),
+  byRules('new', 'per s', 'one connection for each request'),
 ];
 
 /** wireguard-go runs in a control group of its own. */
@@ -88,6 +99,14 @@ function reachSamples(addMs: number, removeMs: number): Sample[] {
   ];
 }
 
+const RULE_CHANGE_MS_MAX = 200;
+
+/** The peer is the goal. */
+const rulesChange: Slice = async (_lab, signal) => {
+  const ours = (await ruleChanges(signal)).map((value) => ({ figure: 'rules-change', value }));
+  return { ours, theirs: ours.map((sample) => ({ ...sample, value: RULE_CHANGE_MS_MAX })) };
+};
+
 /** Shoal's load balancing between two nodes, beside direct connections, proxies and a plain VXLAN. */
 export const bench: Bench = {
   about: 'virtual addresses and published ports, beside direct connections, HAProxy and nginx',
@@ -110,8 +129,12 @@ export const bench: Bench = {
       ...{ name: 'reach-remove', unit: 'ms', peer: 'the goal', goal: 1 },
       meaning: 'from the request for one task less until the kernel of no node balances to it',
     },
+    {
+      ...{ name: 'rules-change', unit: 'ms', peer: 'the goal', goal: 1 },
+      meaning: 'from the request to change a rule until it holds on all 3 nodes, with rules on 100 services',
+    },
   ],
-  slices: [...COMPARISONS.map(({ name }) => name), 'change', 'reach'],
+  slices: [...COMPARISONS.map(({ name }) => name), 'change', 'reach', 'rules-change'],
   warmUp: 'none',
   sliceMsMax: 120_000,
   runs: 1,
@@ -121,6 +144,11 @@ export const bench: Bench = {
       one.name,
       (lab, signal) => measureInTurns(one, lab, ROUNDS, signal),
     ]);
-    return pairedSubjects(new NetworkLab(programs), { ...Object.fromEntries(slices), change, reach });
+    return pairedSubjects(new NetworkLab(programs), {
+      ...Object.fromEntries(slices),
+      change,
+      reach,
+      'rules-change': rulesChange,
+    });
   },
 };

@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { createNamespace, removeNamespace } from '#agent/core/linux/net/netns.ts';
+import { hash } from '#agent/net/plan/names.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import type { TaskId } from '#proto/types/ids.ts';
+import type { NetworkRules } from '#proto/types/reach.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
 import { Cluster, lanAddress, NETWORK } from '../../support/net/cluster.ts';
 import { containerId, type TestNode, type Topology, tellAll } from '../../support/net/topology.ts';
@@ -20,11 +22,33 @@ export interface Containers {
   readonly meshAddr: string;
 }
 
+/** The size of the cluster in which network rules are measured. */
+export const RULED_SERVICES = 100;
+
+export interface ContainersOpts {
+  readonly hasWireguard?: boolean;
+  /** Adds services with one container each, up to RULED_SERVICES. */
+  readonly services?: 'with rules' | 'without rules';
+}
+
+/** Each service names ten others before the entries that the measured connections need. */
+function rulesOf(service: string): NetworkRules {
+  const others = Array.from({ length: 10 }, (_, n) => `s${(hash(service) + n) % (RULED_SERVICES - 2)}:5432`);
+  return {
+    allowFrom: [...others, '203.0.113.0/24', 'clients'].join(),
+    allowTo: [...others, '203.0.113.0/24:443', 'web:80', 'web:5201'].join(),
+  };
+}
+
 /**
  * Two nodes with Shoal's data plane, an outside client and `plain` further machines on one LAN. Node 1 has two client
  * containers, node 2 the task of the service.
  */
-export async function openContainers(topology: Topology, hasWireguard = false): Promise<Containers> {
+export async function openContainers(
+  topology: Topology,
+  { hasWireguard, services }: ContainersOpts = {},
+): Promise<Containers> {
+  const ruled = (service: string) => services === 'with rules' && { rules: rulesOf(service) };
   const cluster = new Cluster([1, 2]);
   const nodes = topology.nodes.filter(({ number }) => cluster.nodes.has(number));
   await Promise.all(nodes.map((node) => (hasWireguard ? openApart(node) : node.open())));
@@ -38,6 +62,7 @@ export async function openContainers(topology: Topology, hasWireguard = false): 
       attachments: [{ networkId: NETWORK.id, address, aliases: [] }],
       ports: [],
       mesh: true,
+      reach: { service, ...ruled(service) },
     });
     cluster.endpoint(service, { id: `task-${address}` as TaskId, name: address, node, address, sandbox });
     return sandbox;
@@ -46,6 +71,12 @@ export async function openContainers(topology: Topology, hasWireguard = false): 
   cluster.service('clients', '10.0.1.199', []);
   const task = await open('web', 2, TASK);
   const clients = [await open('clients', 1, '10.0.1.11'), await open('clients', 1, '10.0.1.12')] as const;
+  for (let n = 0; services && n < RULED_SERVICES - 2; n++) {
+    // The addresses 199 and 200 are taken.
+    cluster.service(`s${n}`, `10.0.1.${n < 79 ? 120 + n : 122 + n}`, []);
+    await open(`s${n}`, 1 + (n % 2), `10.0.1.${22 + n}`);
+  }
+  for (const [id, service] of cluster.services) cluster.services.set(id, { ...service, ...ruled(id) });
   await tellAll(topology, cluster);
   const [first, second] = clients.map(({ netnsPath }) => netnsPath) as [string, string];
   for (const netns of [topology.ext, topology.node(1).netns, first, second]) await allowManyPorts(netns);

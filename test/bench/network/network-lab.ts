@@ -4,7 +4,15 @@ import { Topology } from '../../support/net/topology.ts';
 import type { Programs } from '../peers/peer.ts';
 import { changeCosts } from './change.ts';
 import type { ChangeCost } from './change-cost.ts';
-import { type Containers, openContainers, PlainVxlan, PUBLISHED_PORT, TASK, VIP } from './lab.ts';
+import {
+  type Containers,
+  type ContainersOpts,
+  openContainers,
+  PlainVxlan,
+  PUBLISHED_PORT,
+  TASK,
+  VIP,
+} from './lab.ts';
 import { type Connections, type Load, sendRequests, sendStream } from './load.ts';
 import { GroupedPrograms } from './programs.ts';
 import { HTTP_PORT, proxyByHaproxy, proxyByNginx, serveHttp } from './servers.ts';
@@ -22,6 +30,8 @@ export type HttpWay = 'direct' | 'vip' | 'mesh' | 'local' | 'haproxy' | 'nginx';
 /** A way of a TCP stream between containers on two machines. */
 export type StreamWay = 'vip' | 'wireguard' | 'vxlan';
 
+type Services = NonNullable<ContainersOpts['services']>;
+
 /** The machines and programs of the benchmark, which both sides of a comparison share. Created when a slice needs them. */
 export class NetworkLab implements AsyncDisposable {
   readonly #programs: Programs;
@@ -30,6 +40,7 @@ export class NetworkLab implements AsyncDisposable {
   #cluster: Promise<ClusterModules> | undefined;
   #wireguard: Promise<Containers> | undefined;
   #plain: Promise<PlainVxlan> | undefined;
+  readonly #crowded = new Map<Services, Promise<Containers>>();
 
   constructor(programs: Programs) {
     this.#programs = programs;
@@ -74,6 +85,23 @@ export class NetworkLab implements AsyncDisposable {
     return [(await this.#cluster).containers.clients[1], VIP];
   }
 
+  /** Loads a virtual address in a cluster of many services: with a new connection for each request, or with one stream. */
+  async amongServices(services: Services, kind: 'new' | 'stream'): Promise<Load> {
+    const { clients } = await this.#crowded.getOrInsertComputed(services, () => this.#openCrowded(services));
+    const programs = await this.#inGroup();
+    if (kind === 'stream') return sendStream(programs, clients[1], VIP);
+    return sendRequests(programs, clients[1], `http://${VIP}:${HTTP_PORT}/`, kind);
+  }
+
+  async #openCrowded(services: Services): Promise<Containers> {
+    const topology = this.#stack.use(new Topology(`bench-${services.replace(' ', '-')}`, 2));
+    const containers = await openContainers(topology, { services });
+    const programs = await this.#inGroup();
+    await serveHttp(programs, containers.task, topology.directory);
+    await programs.serve(containers.task, IPERF_PORT, 'iperf3', '--server');
+    return containers;
+  }
+
   /** Returns what it costs a node to add and remove tasks in a cluster with this many services. */
   async changes(services: number): Promise<readonly ChangeCost[]> {
     return changeCosts(await this.#inGroup(), services);
@@ -101,7 +129,7 @@ export class NetworkLab implements AsyncDisposable {
   async #openWireguard(): Promise<Containers> {
     const topology = this.#stack.use(new Topology('bench-wireguard', 2));
     for (const { driver } of topology.nodes) this.#stack.defer(() => driver.call('dispose'));
-    const containers = await openContainers(topology, true);
+    const containers = await openContainers(topology, { hasWireguard: true });
     if (!existsSync('/sys/module/wireguard'))
       console.error(
         "This kernel has no WireGuard: the figure is that of wireguard-go, and says nothing of the kernel's.",
