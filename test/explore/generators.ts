@@ -72,6 +72,7 @@ export const GENERATORS: readonly Generator[] = [
   { name: 'gallery', files: ['release/gallery/*'], prepare: [fetchGalleryPackages], minutes: 10 },
   { name: 'misbehaviour', files: ['release/misbehaviour'], prepare: [fetchProxies], minutes: 15 },
   { name: 'crowds', files: ['release/routes/crowd'], prepare: [fetchProxies], minutes: 10 },
+  { name: 'network-rules', files: ['release/network/rule-histories'], minutes: 4 },
   { name: 'previews', files: ['release/team/previews'], minutes: 10 },
   {
     name: 'upgrade',

@@ -101,6 +101,7 @@ export const PARTS: readonly Part[] = [
     load: { cpus: 1, memoryGb: 2 },
     prepare: [fetchProxies],
   },
+  { name: 'network-rules', files: ['release/network/*'], load: { cpus: 1, memoryGb: 2 } },
   { name: 'dns', files: ['release/dns/*'] },
   { name: 'misbehaviour', files: ['release/misbehaviour'], prepare: [fetchProxies] },
   { name: 'access', files: ['release/{access/*,access-port,console,observe/*}'] },
