@@ -4,12 +4,13 @@ import type { Route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
 import type { EndpointConnections, NodeNetwork } from '../core/networks/node-network.ts';
 
-/** Route that reports this node's load balancer state for a service. Also served on workers. */
-export function connectionRoutes(net: Pick<NodeNetwork, 'endpointConnections'>): Route[] {
+/** Routes that report this node's load balancer state for a service, and its refusals. Also served on workers. */
+export function connectionRoutes(net: Pick<NodeNetwork, 'endpointConnections' | 'refusals'>): Route[] {
   return [
     implement('GET /shoal/services/{id}/connections', async ({ ref }) =>
       json((await net.endpointConnections(ref)).map(viewOf)),
     ),
+    implement('GET /shoal/refusals', () => json(net.refusals())),
   ];
 }
 

@@ -17,6 +17,12 @@ const RESPONSE_MS_MAX = 30_000;
 /** Returns the names of services that an argument holds, and their places: `web.2`, `web=3`, `web:/path`. */
 function patternOf(command: Command, argument: Argument): RegExp | undefined {
   if (argument.name().startsWith('service') || command.name() === 'logs') return /^[\w-]+(?=$|=|\.\d+$)/;
+  if (command.name() === 'check' && command.parent?.name() === 'network') {
+    // After a client that is a service, the manager reads the server's name as that service's label would.
+    const isAddress = /[.:]/.test(command.args[0] ?? '');
+    if (argument.name() === 'client') return /^[\w-]+$/;
+    return isAddress ? /^[\w-]+(?=:)/ : undefined;
+  }
   return command.name() === 'cp' ? /^[\w-]+(?=(\.\d+)?:)/ : undefined;
 }
 

@@ -35,6 +35,7 @@ import type { HistoryManager } from '../observe/history/routes.ts';
 import { historyRoutes } from '../observe/history/routes.ts';
 import type { LogManager } from '../observe/logs/routes.ts';
 import { logRoutes } from '../observe/logs/routes.ts';
+import { networkRuleRoutes } from '../observe/network/routes.ts';
 import { statusRoutes } from '../observe/status/routes.ts';
 import { restoreTestRoutes } from '../restore-tests/routes.ts';
 import { managersBackupRoutes } from '../volumes/backups/routes.ts';
@@ -96,6 +97,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Ro
     ...logRoutes(handlers),
     ...secretAndConfigRoutes(handlers),
     ...networkKeyRoutes(handlers),
+    ...networkRuleRoutes(handlers, modules),
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
     ...historyRoutes(handlers, modules),

@@ -1,5 +1,6 @@
 import type { LabelMap } from '../types/specs.ts';
 import type { HostPathContent } from '../types/volumes/host-folders.ts';
+import type { NodeRefusals } from './network.ts';
 import { operation } from './operation.ts';
 
 /** A task in the response of GET /shoal/services/{id}/connections. */
@@ -111,6 +112,8 @@ export interface SentFiles {
 export const DATA_ROUTES = {
   /** Returns what fills the disk of this node, with the largest items. */
   'GET /shoal/disk': operation<{ reply: DiskUsage }>('engine'),
+  /** Returns what the network rules of all services have recently refused or recorded on this node. */
+  'GET /shoal/refusals': operation<{ reply: NodeRefusals }>('engine'),
   /** Returns what this node has at `Paths`, the options of `Volumes`, its open `Ports`, and to what its plain `Containers` write. */
   'POST /shoal/survey': operation<{ body: SurveyRequest; reply: SurveyReply }>('engine'),
   /** Returns the files of this node's directory of a volume that no container uses. */

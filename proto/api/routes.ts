@@ -7,6 +7,7 @@ import { DNS_ROUTES } from './dns.ts';
 import { FLEET_ROUTES } from './fleet.ts';
 import { INGRESS_ROUTES } from './ingress.ts';
 import { MANAGER_ROUTES } from './managers.ts';
+import { NETWORK_ROUTES } from './network.ts';
 import { NODE_ROUTES } from './node.ts';
 import { OBSERVING_ROUTES } from './observing.ts';
 import { PLAN_ROUTES } from './plans.ts';
@@ -30,6 +31,7 @@ export const OWN_ROUTES = {
   ...RESTORE_TEST_ROUTES,
   ...INGRESS_ROUTES,
   ...DNS_ROUTES,
+  ...NETWORK_ROUTES,
   ...OBSERVING_ROUTES,
   ...WATCH_ROUTES,
   ...ALERT_ROUTES,

@@ -53,6 +53,7 @@ viewer:
   - GET /shoal/history/services/{id}
   - GET /shoal/load
   - GET /shoal/managers-backup
+  - GET /shoal/network/check
   - GET /shoal/openapi.json
   - GET /shoal/nodes/{id}/drain
   - GET /shoal/projects
@@ -88,6 +89,7 @@ log-viewer:
   - GET /services/{id}/logs
   - GET /shoal/access-log
   - GET /shoal/logs
+  - GET /shoal/network/refused
   - GET /shoal/stacks/{name}/deployments/{number}/log
   - GET /tasks/{id}/logs
 deployer:
@@ -230,6 +232,7 @@ administrator:
   - POST /shoal/backup
   - GET /shoal/disk
   - GET /shoal/disks
+  - GET /shoal/refusals
   - POST /shoal/survey
   - GET /shoal/folders/{name}
   - PUT /shoal/folders/{name}

@@ -1,6 +1,6 @@
-import packet from 'dns-packet';
 import type { Clock } from '#proto/base/clock.ts';
-import { hasRoomForCounts } from '../dns/message.ts';
+import { isIpv6 } from '#proto/base/ip.ts';
+import { addressesIn } from '../dns/addresses.ts';
 import { addressesOf } from '../plan/reach/rules.ts';
 
 /** Per container. The address that was resolved longest ago is forgotten first. */
@@ -21,15 +21,12 @@ export class ResolvedNames {
 
   /** Takes a nameserver's response to a container. The name of the question counts, not that of a CNAME record. */
   add(containerId: string, response: Buffer): void {
-    const { questions: [question] = [], answers = [] } = decoded(response);
-    if (question === undefined) return;
+    const { name = '', records = [] } = addressesIn(response) ?? {};
     const addresses = this.#containers.getOrInsert(containerId, new Map());
-    for (const answer of answers) {
-      if (answer.type !== 'A' && answer.type !== 'AAAA') continue;
-      const [address = ''] = addressesOf(answer.type === 'A' ? 'ip' : 'ip6', [answer.data]);
+    for (const record of records) {
+      const [address = ''] = addressesOf(isIpv6(record.address) ? 'ip6' : 'ip', [record.address]);
       const names = addresses.get(address) ?? new Map<string, number>();
-      const untilMs = this.#clock.monotonicMs() + (answer.ttl ?? 0) * 1_000 + GRACE_MS;
-      putLast(names, question.name.toLowerCase(), untilMs, NAMES_PER_ADDRESS_MAX);
+      putLast(names, name, this.#clock.monotonicMs() + record.ttlS * 1_000 + GRACE_MS, NAMES_PER_ADDRESS_MAX);
       putLast(addresses, address, names, ADDRESSES_MAX);
     }
   }
@@ -50,12 +47,4 @@ function putLast<Value>(map: Map<string, Value>, key: string, value: Value, size
   map.delete(key);
   map.set(key, value);
   if (map.size > sizeMax) map.delete(map.keys().next().value as string);
-}
-
-function decoded(response: Buffer): Pick<packet.Packet, 'questions' | 'answers'> {
-  try {
-    return hasRoomForCounts(response) ? packet.decode(response) : {};
-  } catch {
-    return {};
-  }
 }

@@ -7,6 +7,7 @@ import { rotateKeys } from '../fleet/tunnels.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson, printTable } from '../output.ts';
 import { HEADINGS, rowsOf } from '../route/text.ts';
+import { addRuleCommands } from './rules.ts';
 import type { EndpointPath, PathFacts } from './service-paths.ts';
 import { servicePaths } from './service-paths.ts';
 
@@ -45,6 +46,7 @@ export function networkCommand(): Command {
         throw invalid('name either networks, or one service with --paths SERVICE');
       printJson(await Promise.all(names.map((name) => callApi(client, 'GET /networks/{id}', { id: name }))));
     });
+  addRuleCommands(network);
   network
     .command('rotate-keys <network>')
     .description(

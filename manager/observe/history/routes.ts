@@ -157,7 +157,7 @@ export function chartRangeOf(query: URLSearchParams, nowMs: number): ChartRange 
   return { from: fromOf(step), until, step, isCut: since < oldest };
 }
 
-function momentOf(text: string | null, nowMs: number): number | undefined {
+export function momentOf(text: string | null, nowMs: number): number | undefined {
   if (!text) return undefined;
   const agoMs = text.endsWith('d') ? parseDurationOrDays(text) : undefined;
   return agoMs === undefined ? parseMoment(text, nowMs) : nowMs - agoMs;

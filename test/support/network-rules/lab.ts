@@ -146,7 +146,7 @@ export function ask(
   verb: 'first' | 'tokens' | 'dial',
   dials?: readonly Dial[],
 ): Promise<string[]> {
-  return json(connect(`/proc/${pid}/root/control.sock`).end(JSON.stringify([verb, dials]))) as Promise<
-    string[]
-  >;
+  return json(
+    connect(join(`/proc/${pid}/root`, 'control.sock')).end(JSON.stringify([verb, dials])),
+  ) as Promise<string[]>;
 }

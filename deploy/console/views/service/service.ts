@@ -29,6 +29,7 @@ import { Table } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
 import { LogViewer } from '../logs/viewer.ts';
 import { restore, ServiceActions } from './actions.ts';
+import { ConnectionsTab } from './connections.ts';
 import type { ServiceProps } from './context.ts';
 import { useTaskList } from './context.ts';
 import { DEFAULT_RANGE, LoadCharts } from './load-charts.ts';
@@ -53,6 +54,7 @@ const TABS: readonly Tab[] = [
   },
   { id: 'charts', label: 'Charts', view: ({ service }) => h(ChartsTab, { name: service.Spec.Name }) },
   { id: 'requests', label: 'Requests', view: RequestsTab, isShown: ({ service }) => !isJob(service.Spec) },
+  { id: 'connections', label: 'Connections', view: ConnectionsTab },
   { id: 'revisions', label: 'Revisions', view: RevisionsTab },
   { id: 'terminal', label: 'Terminal', view: TerminalTab, isShown: ({ project }) => may('exec', project) },
 ];
