@@ -27,7 +27,7 @@ export function revisionsByNetwork(view: StoreView): NetworkRevisions {
 }
 
 /** Returns the tasks that hold addresses on a network. A task holds them from state Pending until it ends. */
-function tasksOn(view: StoreView, network: NetworkId, revisions: NetworkRevisions): LazyTask[] {
+export function tasksOn(view: StoreView, network: NetworkId, revisions: NetworkRevisions): LazyTask[] {
   return (revisions.get(network) ?? []).flatMap(({ serviceId, specVersion }) =>
     view.tasks
       .lazyByService(serviceId)

@@ -39,6 +39,7 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
       files: undefined,
       firstStart: undefined,
       lastPause: undefined,
+      servedAtMs: undefined,
       mark: undefined,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined, series: undefined, mark: undefined },
       losses: undefined,

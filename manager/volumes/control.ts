@@ -30,6 +30,7 @@ import type { Store, StoreView } from '../store/view.ts';
 import { ConnectionQueue, type NodeRuns, withWaitingAsProgress } from './backups/connections.ts';
 import { lossView } from './losses.ts';
 import { type NodeReport, planReport } from './reports.ts';
+import { planServing, type ServingReport } from './serving.ts';
 
 export interface VolumesModules {
   readonly store: Pick<Store, 'view' | 'update'>;
@@ -141,6 +142,15 @@ export class Volumes {
         if (update.changes.length > 0) await store.update(update);
       }),
     );
+  }
+
+  /** Records that the tasks of these volumes serve without their daemon. */
+  reportServing(report: ServingReport): Promise<void> {
+    const { store, clock } = this.#modules;
+    return retryOutOfSequence(async () => {
+      const update = planServing(store.view(), report, clock.wallMs());
+      if (update.changes.length > 0) await store.update(update);
+    });
   }
 
   /** Replaces a node's runs of restic, and returns them with the connections that they may open. */

@@ -22,6 +22,7 @@ import { PartLookups } from './backups/part-lookups.ts';
 import { type PartsModules, partOf } from './backups/parts.ts';
 import { boundedReport, type NodeReport, planReport } from './reports.ts';
 import type { VolumeManager } from './routes.ts';
+import { clientAddressesOf, planServing, type ServingReport } from './serving.ts';
 
 /* Nodes report their volumes through any manager, which forwards a report to the leader if it changes something. */
 
@@ -67,13 +68,20 @@ export function volumeService(modules: Modules & PartsModules): Implementation<'
 }
 
 /** Returns the RPC service that renews leases. Its read barrier shows that no failover had begun when the node asked. */
-export function leaseService(modules: Pick<Modules, 'manager' | 'clock'>): Implementation<'VolumeLeases'> {
+export function leaseService(modules: Modules): Implementation<'VolumeLeases'> {
+  const api = { routes: volumeCallRoutes(handlersOf(modules)), permits: modules.permits };
   return {
-    async renew({ names }, call) {
+    async renew({ names, serving }, call) {
       const view = await freshView(requireManager(modules), modules.clock, call.signal);
       const nodeId = memberOf(view, call);
       const granted = names.filter((name) => leaseHolderOf(view.volumes.get(name)) === nodeId);
-      return { names: granted, serving: [], addresses: [] };
+      if (serving.length === 0) return { names: granted, serving: [], addresses: [] };
+      const body: ServingReport = { nodeId, names: serving };
+      const change = { caller: ADMINISTRATOR, method: 'POST', target: '/serving-reports', body };
+      // The grant stands without the record. The keeper reports again, and a leader before 0.7.0 lacks the route.
+      if (planServing(view, body, modules.clock.wallMs()).changes.length > 0)
+        await changeOnLeader(api, change).catch(() => undefined);
+      return { names: granted, serving: [], addresses: clientAddressesOf(view, body) };
     },
   };
 }
@@ -84,11 +92,16 @@ export function volumeCallRoutes({ writes }: Handlers<VolumeManager>): Route[] {
     await control.volumes.report(await request.json<NodeReport>());
     return emptyReply();
   });
+  const serving = writes(async ({ control }, request) => {
+    await control.volumes.reportServing(await request.json<ServingReport>());
+    return emptyReply();
+  });
   const share = writes(async ({ control, consensus }, request) =>
     json(await control.volumes.shareConnections(await request.json<NodeRuns>(), consensus.leadership().term)),
   );
   return [
     route('POST /volume-reports', 'administer', report),
+    route('POST /serving-reports', 'administer', serving),
     route('POST /storage-runs', 'administer', share),
   ];
 }

@@ -312,6 +312,7 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   lastBackup: optional(backup),
   backupSchedule: optional(backupSchedule),
   lastPause: optional(lastPause),
+  servedAtMs: optional(uint64),
   wasRemoved: optional(flag),
   createdBy: optional(text),
   firstStart: optional(firstStart),

@@ -108,6 +108,7 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
     ...volume,
     outcomes,
     ...copy,
+    ...(volume.servedAtMs !== undefined && { servedAtMs: shift(volume.servedAtMs) }),
     ...(firstStart && { firstStart: shiftedStart(firstStart, shift) }),
     ...(losses && { losses: losses.map((loss) => shiftedLoss(loss, shift)) }),
     ...(data?.replacement && { data: { ...data, replacement: shiftedReplacement(data.replacement, shift) } }),

@@ -33,6 +33,8 @@ export interface Volume extends Stored {
   readonly lastPause?: LastPause;
   /** The last standby copy that is complete. */
   readonly standby?: StandbyCopy;
+  /** When the lease keeper of the data's node last reported that the tasks serve without their daemon. */
+  readonly servedAtMs?: number;
   /** The last losses of writes, the oldest first. */
   readonly losses?: readonly WriteLoss[];
   /** A user has removed the data, so the next service starts empty and adopts no copy. Absent while `data` is present. */

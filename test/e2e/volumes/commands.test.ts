@@ -233,7 +233,7 @@ test.serial(
 );
 
 test.serial(
-  'failover: the old task is silent before the new one starts from the copy, and status tells of the loss',
+  'forced failover of a killed daemon: the old task is silent before the new one starts, and status tells of the loss',
   async (t) => {
     await lab.create(
       'site',
@@ -264,7 +264,12 @@ test.serial(
 
     await lab.swarm.kill(source);
 
-    t.is(await waitFor('the old task still answers', () => journalAt(source)), `${source}\n`);
+    await waitFor('status tells that only the daemon is down', async () =>
+      /daemon of node \S+ is down/.test((await lab.swarm.shoal('m1', 'status')).out),
+    );
+    t.is(await waitFor('the old task still answers', () => journalAt('m1')), `${source}\n`);
+    await waitFor('no failover is under way', async () => !(await lab.volume('site')).Operation);
+    await lab.swarm.shoal('m1', 'volume', 'failover', '--force', 'site');
     await waitFor('the copy is the data', async () => (await lab.volume('site')).Node === target);
     t.is(await journalAt(source), undefined);
     t.is(await waitFor('the new task answers', () => journalAt('m1')), `${source}\n${target}\n`);

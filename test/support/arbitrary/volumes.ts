@@ -169,6 +169,7 @@ export const anyVolume = object<types.Volume>(
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
     standby,
     losses,
+    servedAtMs: count,
     wasRemoved: flag,
     createdBy: text,
     firstStart: anyFirstStart,

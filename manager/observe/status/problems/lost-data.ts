@@ -10,12 +10,15 @@ import { groupOf } from '../../../orchestrator/volumes/operations/group.ts';
 import { nodeLossPolicyOf } from '../../../orchestrator/volumes/operations/lost-nodes.ts';
 import { dataLossOf } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { replacesData } from '../../../orchestrator/volumes/operations/operation.ts';
+import { servesUntilMs } from '../../../orchestrator/volumes/operations/serving.ts';
 import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { recoveryCommandOf, recoveryOf, waysOutOf } from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { type CountedContext, timeText } from './context.ts';
 
 interface Outlook {
+  /** Present if the node is less lost than its state says. */
+  readonly summary?: string;
   /** Undefined if the volumes are being replaced, or wait as their labels say. */
   readonly why: string | undefined;
   readonly next: string | undefined;
@@ -33,6 +36,8 @@ export function outlookOf(context: CountedContext, nodeId: NodeId, volumes: read
   const waiting = volumes.filter(({ operation }) => !replacesData(operation?.kind));
   const rejoined = whyRejoined(view, waiting);
   if (rejoined !== undefined) return { why: rejoined, next: `shoal node rm --force ${nodeId}` };
+  const serving = waiting.find((volume) => servesUntilMs(view, volume, nowMs) > 0);
+  if (serving !== undefined) return outlookOfServing(view, nodeId, serving);
   const obstacles = waiting.flatMap((volume) => (usage && obstacleOf(view, volume, { usage, nowMs })) ?? []);
   const obstacle = (obstacles.find(({ isLasting }) => isLasting) ?? obstacles[0])?.reason;
   const left = volumes.filter((volume) => !isUnderWay(context, volume));
@@ -44,6 +49,18 @@ export function outlookOf(context: CountedContext, nodeId: NodeId, volumes: read
   // The message of a volume whose directory is missing names all ways on.
   const rebuild = member && dataLossOf(view, nodeId) && rebuildText(view, member);
   return { why: obstacle ?? rebuild, next: command ?? (member && `shoal volume reset ${member.id}`) };
+}
+
+function outlookOfServing({ nodes }: StoreView, nodeId: NodeId, { id, standby }: Volume): Outlook {
+  const name = nodeWordOf(nodeId, nodes.get(nodeId)?.description?.hostname);
+  const force = standby
+    ? `. "shoal volume failover --force ${id}" blocks their traffic, and loses the writes since ${timeText(standby.atMs)}`
+    : '';
+  return {
+    summary: `the daemon of node ${name} is down, while its database still runs`,
+    why: `the tasks of volume ${id} still serve, so the failover is held back: starting the daemon loses nothing${force}`,
+    next: `ssh ${name} systemctl restart shoal`,
+  };
 }
 
 /**

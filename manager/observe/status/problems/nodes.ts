@@ -59,9 +59,10 @@ function withLosses(context: CountedContext, node: Node, problem: Problem): Prob
     .filter(({ data, users }) => data?.nodeId === node.id && users.some(({ isBound }) => isBound));
   if (volumes.length === 0) return undefined;
   const left = volumes.map((volume) => `${volume.id} (${recoveryText(view, volume, nowMs)})`);
-  const { why, next = problem.next } = outlookOf(context, node.id, volumes);
+  const { why, next = problem.next, summary = problem.summary } = outlookOf(context, node.id, volumes);
   return {
     ...problem,
+    summary,
     cause: `${problem.cause}${why ? `; ${why}` : ''}. It has the data of ${left.join(', ')}`,
     next,
   };

@@ -14,6 +14,7 @@ import { hasLiveData, whyNotLoaded } from '../../../orchestrator/volumes/operati
 import { isStandbyOld } from '../../../orchestrator/volumes/operations/failover.ts';
 import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
+import { servesUntilMs } from '../../../orchestrator/volumes/operations/serving.ts';
 import { getsStandby } from '../../../orchestrator/volumes/operations/standby.ts';
 import { whyStopWaits } from '../../../orchestrator/volumes/operations/stop.ts';
 import { isOutdated, waysOnOf } from '../../../orchestrator/volumes/outdated.ts';
@@ -83,7 +84,8 @@ function lossOf(context: CountedContext, volume: Volume): Fault | undefined {
   const { why = Message, next = `shoal volume inspect ${id}` } = outlookOf(context, data.nodeId, [volume]);
   const member = memberNameOf(view, volume);
   const stuck = member ? `${member} cannot` : `no task of ${waiting.join(', ')} can`;
-  const effect = waiting.length > 0 ? `, so ${stuck} start` : '';
+  const blocked = waiting.length > 0 ? `, so ${stuck} start` : '';
+  const effect = servesUntilMs(view, volume, nowMs) > 0 ? ', but its tasks still run' : blocked;
   return {
     ...{ key: `data/${id}`, kind: 'volume-lost', level: waiting.length > 0 ? 'error' : 'warning' },
     summary: `volume ${id}: ${loss}${effect} (${recoveryText(view, volume, nowMs)})`,

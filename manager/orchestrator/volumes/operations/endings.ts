@@ -22,6 +22,7 @@ import {
   withdrawn,
 } from './operation.ts';
 import { whyNeeded } from './remove.ts';
+import { whyServing } from './serving.ts';
 import { writersOf } from './stop.ts';
 import { whyUnsuitable } from './target.ts';
 
@@ -38,7 +39,7 @@ export function endingOf(
 ): VolumeRow[] {
   const { nowMs } = context;
   const { kind, isAutomatic } = (peers[0] as Operating).operation;
-  const needless = isAutomatic ? whyNeedless(view, peers) : undefined;
+  const needless = isAutomatic ? whyNeedless(view, peers, nowMs) : undefined;
   if (needless !== undefined) return peers.map((volume) => withdrawn(volume, needless, nowMs));
   const errors = new Map(peers.map((volume) => [volume, errorOf(view, volume, nowMs)]));
   const culprit = peers.find((volume) => errors.get(volume) !== undefined);
@@ -55,13 +56,15 @@ export function endingOf(
 }
 
 /** Returns why the leader's own operation is no longer needed. A move that has stopped tasks goes on. */
-function whyNeedless(view: StoreView, peers: readonly Operating[]): string | undefined {
+function whyNeedless(view: StoreView, peers: readonly Operating[], nowMs: number): string | undefined {
   const { kind, step, reason, pausesWith } = (peers[0] as Operating).operation;
   if (kind === 'standby') return whyRoundIsNeedless(view, peers, pausesWith);
   if (step === 'receive' && reasonToMove(view, peers) === undefined) return `its cause is gone (${reason})`;
   if (!replacesData(kind)) return undefined;
   if (kind !== 'reset' && peers.some(({ data }) => data?.isHeldBack))
     return 'the managers have restarted, and the node may still be booting';
+  const serving = step === 'outlast-lease' ? whyServing(view, peers, nowMs) : undefined;
+  if (serving !== undefined) return serving;
   const returned = peers.find((volume) => hasLiveData(view, volume))?.data?.nodeId;
   return returned ? `node ${nodeNameOf(view.nodes, returned)} has returned` : whyRejoined(view, peers);
 }

@@ -57,9 +57,9 @@ function oldCopyDangerOf(view: StoreView, volume: Placed, nowMs: number): string
   return `the standby copy of ${id} is of ${isoTime(standby?.atMs ?? 0)}, ${age}: to take it anyway, run "shoal volume failover ${id} --accept ${oldDataAcceptanceOf(volume)}"`;
 }
 
-function lastUpMs({ nodes }: StoreView, { data }: Placed, nowMs: number): number {
+function lastUpMs({ nodes }: StoreView, { data, servedAtMs = 0 }: Placed, nowMs: number): number {
   const status = nodes.get(data.nodeId)?.status;
-  return (status?.state === 'down' ? status.sinceMs : undefined) ?? nowMs;
+  return Math.max(servedAtMs, (status?.state === 'down' ? status.sinceMs : undefined) ?? nowMs);
 }
 
 /** Returns why a lease cannot silence the tasks of a volume; undefined if it can. Its rule needs a network namespace of their own. */

@@ -21,6 +21,7 @@ import { whyNoFailover, whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
 import { dataLossOf } from './nodes.ts';
 import { failedNodesOf, outcomeOf, retryAtMs, settingLabelsOf, settingsOfVolume } from './operation.ts';
+import { servesUntilMs } from './serving.ts';
 import { chooseTarget } from './target.ts';
 
 /* Replaces the data of lost nodes, where the label `shoal.volume.on-node-loss` allows it. */
@@ -65,6 +66,8 @@ function hindranceOf(
 ): Decision | undefined {
   if (lost.some(({ data }) => isRebooting(view.nodes.get(data.nodeId))))
     return { kind: 'wait', reason: 'the node is being rebooted' };
+  const untilMs = Math.max(...lost.map((volume) => servesUntilMs(view, volume, nowMs)));
+  if (untilMs > 0) return { kind: 'wait', reason: 'its tasks still run there: start the daemon', untilMs };
   const refusal =
     whyRejoined(view, lost) ??
     lost.map((volume) => refusalOf(view, volume)).find((each) => each !== undefined);

@@ -38,6 +38,7 @@ import {
   replacesData,
   type VolumeRow,
 } from './operation.ts';
+import { whyNotGivenUp } from './serving.ts';
 import { chooseTarget, standbyNodeOf, whyUnsuitable } from './target.ts';
 
 /*
@@ -189,7 +190,7 @@ export function beginFailover(
       ? undefined
       : `its node is up and has newer data: run "shoal volume move ${name}", which loses none`,
   );
-  check(force ? undefined : whyRejoined(view, group));
+  check(force ? undefined : (whyNotGivenUp(view, group, context.nowMs) ?? whyRejoined(view, group)));
   const lost = group.filter(hasData).filter((each) => each.id !== name && isLost(each) && each.standby);
   check(whyNoFailover(view, [volume, ...lost], { ...context, accepted }));
   return started(startFailover(view, [volume, ...lost], originOf({ force }, context.nowMs)));
@@ -217,10 +218,10 @@ export function nodeForNewData(
   view: StoreView,
   volume: Volume,
   { nodeId: requested, along = [] }: TargetRequest & { readonly along?: readonly string[] },
-  { usage }: OperationContext,
+  { usage, nowMs }: OperationContext,
   check: Check,
 ): NodeId {
-  check(whyBusy(view, [volume]));
+  check(whyBusy(view, [volume]) ?? whyNotGivenUp(view, groupOf(view, volume), nowMs));
   check(hasLiveData(view, volume) ? undefined : whyRejoined(view, [volume]));
   const group = groupOf(view, volume);
   check(

@@ -101,6 +101,14 @@ export class VolumeOperators {
     await this.#operators.try(`keep ${id}`, ({ control }) => control.volumes.keep(id, { accepted }));
   }
 
+  /** Gives up the data of a volume whose tasks may still serve. */
+  async forceFailover(name: string): Promise<void> {
+    for (const { id } of this.#volumes()) this.#cluster.ledger.permit(id, 'failover');
+    await this.#operators.try(`force the failover of ${name}`, ({ control }) =>
+      control.volumes.failOver(name, { force: true }),
+    );
+  }
+
   /** Whether the two volumes of `db` are on different nodes. That happens while no service mounts both. */
   get areApart(): boolean {
     const [data, wal] = ['data', 'wal'].map((name) => this.#nodeOf(name));

@@ -5,6 +5,7 @@ import type { ClusterFaults } from '../cluster/cluster-faults.ts';
 import type { Operators } from '../cluster/operators.ts';
 import { pick } from '../cluster/random-specs.ts';
 import { allGo, depart, oneGoes } from './absences.ts';
+import { loseDaemon } from './lost-daemon.ts';
 import { VolumeOperators } from './operators.ts';
 import { testPromise } from './promises.ts';
 import { cutPowerOfAll, returnFromSnapshot } from './returns.ts';
@@ -27,6 +28,7 @@ const EVENTS = {
   reboot: rebootData,
   snapshot: returnFromSnapshot,
   'power cut of all': cutPowerOfAll,
+  'loss of a daemon': loseDaemon,
 };
 export type VolumeEvent = keyof typeof EVENTS;
 export const VOLUME_EVENTS = Object.keys(EVENTS) as VolumeEvent[];
