@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { daemonPid, type LocalNode, signalDaemon } from '#deploy/local/daemon.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { LIMITS } from '#proto/base/limits.ts';
-import { installDatabaseImage } from '#test/support/databases/database-image.ts';
+import { DATABASE_IMAGE, installDatabaseImage } from '#test/support/databases/database-image.ts';
 import { DatabaseService } from '#test/support/databases/database-service.ts';
-import { POSTGRES } from '#test/support/databases/databases.ts';
+import { DATABASE_PORT, POSTGRES } from '#test/support/databases/databases.ts';
 import { nextCopy, volumeOf } from '#test/support/databases/standby-copies.ts';
 import { IS_EXHAUSTIVE } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -16,6 +17,9 @@ import { MANAGERS, NODES } from '../../chaos/plan.ts';
 /* PostgreSQL with a standby copy on two workers, whose machines fail. Each node has a disk of its own. */
 
 const PORT = 8000;
+const NETWORK = 'backend';
+/** After a pause that has reached its limit, the next round would wait for 5 minutes, unless the limit is raised. */
+const RAISED_PAUSE_LIMIT = '--label-add=shoal.volume.pause-limit=11s';
 /** From the loss of a node until clients write again. */
 const OUTAGE_MS_MAX = 90_000;
 
@@ -41,8 +45,14 @@ function scene(
     await using lab = await openLab();
     const { cluster } = lab;
     await installDatabaseImage(cluster, [POSTGRES]);
+    await cluster.docker('m1', 'network', 'create', '-d', 'overlay', NETWORK);
     await using db = await DatabaseService.create(cluster, {
-      ...{ database: POSTGRES, name: 'db', port: PORT, flags: ['--constraint', 'node.role==worker'] },
+      ...{
+        database: POSTGRES,
+        name: 'db',
+        port: PORT,
+        flags: ['--constraint', 'node.role==worker', '--network', NETWORK],
+      },
       volumeLabels: { 'shoal.volume.standby': '3s', 'shoal.volume.on-node-loss': onNodeLoss },
     });
     await db.startWriting();
@@ -130,6 +140,69 @@ for (const isFrozen of [false, true])
     },
   );
 
+for (const signal of ['SIGKILL', 'SIGSTOP'] as const)
+  scene(
+    `${signal} for the daemon: the database serves old and new clients, and does not fail over`,
+    'standby',
+    async (t, given) => {
+      const { lab, db, source, target } = given;
+      const { cluster } = lab;
+      const neighbor = await startClient(lab, source);
+      t.true(await neighbor());
+      await nextCopy(cluster, 'db');
+      await signalDaemon(cluster.node(source), signal);
+      const untilMs = performance.now() + 2 * LIMITS.volumeLeaseMs;
+      const status = await waitFor('status tells that only the daemon is down', async () => {
+        const { out } = await cluster.tryShoal('m1', ['status']);
+        return /daemon of node \S+ is down/.test(out) && out;
+      });
+      t.log(status);
+      t.regex(status, /next: +ssh \S+ systemctl restart shoal/);
+      const newcomer = await startClient(lab, target);
+      while (performance.now() < untilMs) await db.untilNextCommit(LIMITS.volumeLeaseMs / 2);
+      t.true(await neighbor(), 'a client on the same node finds the database by its name');
+      t.true(await newcomer(), 'a client that the node has never heard of gets a response');
+      t.like(await volumeOf(cluster, 'db'), { Node: source, Generation: 1 });
+      t.regex((await cluster.tryShoal('m1', ['volume', 'failover', 'db'])).err, /start the daemon/);
+
+      if (signal === 'SIGKILL') await cluster.start(source);
+      else await signalDaemon(cluster.node(source), 'SIGCONT');
+      if (signal === 'SIGSTOP') await cluster.shoal('m1', ['cluster', 'update', RAISED_PAUSE_LIMIT]);
+      await nextCopy(cluster, 'db');
+      t.deepEqual([await neighbor(), await newcomer()], [true, true]);
+      t.deepEqual(await db.missing(), []);
+      if (signal === 'SIGSTOP') return;
+
+      await cluster.kill(source);
+      await waitFor('the node is down', async () => (await volumeOf(cluster, 'db')).State !== 'ready');
+      const expected = await loseSource(given);
+      await db.untilNextCommit(OUTAGE_MS_MAX);
+      t.is((await volumeOf(cluster, 'db')).Node, target);
+      await requireWhole(t, db, expected);
+    },
+  );
+
+/** Starts a task on the database's network. Returns a function that connects from it by name, without the node's daemon. */
+async function startClient({ cluster }: Lab, node: string): Promise<() => Promise<boolean>> {
+  const name = `client-${node}`;
+  await cluster.docker(
+    'm1',
+    ...['service', 'create', '-d', '-q', '--no-resolve-image', '--name', name, '--network', NETWORK],
+    ...['--constraint', `node.hostname==${node}`, DATABASE_IMAGE, 'sleep', 'infinity'],
+  );
+  const id = await waitFor(
+    `${name} runs`,
+    async () => (await cluster.lines(node, 'ps', '-q', '-f', `name=${name}`))[0],
+  );
+  const pid = await cluster.docker(node, 'inspect', '-f', '{{.State.Pid}}', id);
+  const probe = ['/bin/sh', '-c', `nc -w 10 db ${DATABASE_PORT} </dev/null`];
+  return () =>
+    runCommand(['nsenter', '-t', pid, '--net', '--mount', ...probe]).then(
+      () => true,
+      () => false,
+    );
+}
+
 scene(
   'all managers are down, and then the daemons restart: the database keeps running',
   'standby',
@@ -210,11 +283,10 @@ async function interruptPauses({ lab, db, source }: Scene): Promise<void> {
   }
 }
 
-/** The pause has reached its limit. The next round would wait for 5 minutes, unless the limit is raised. */
 async function resumeDaemon({ cluster }: Lab, source: string): Promise<void> {
   await signalDaemon(cluster.node(source), 'SIGCONT');
   await waitFor('the round has ended', async () => !(await volumeOf(cluster, 'db')).Standby?.Operation);
-  await cluster.shoal('m1', ['cluster', 'update', '--label-add=shoal.volume.pause-limit=11s']);
+  await cluster.shoal('m1', ['cluster', 'update', RAISED_PAUSE_LIMIT]);
 }
 
 /** Steps may last only tens of milliseconds. */
