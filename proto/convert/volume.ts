@@ -105,6 +105,7 @@ const replacement = messageConverter<types.Replacement, wire.Replacement>('repla
     optionalList(messageConverter<types.Rewind, wire.Rewind>('earlier replacement', rewindFields)),
   ),
   former: optional(former),
+  holdsServices: optional(flag),
   hostname: optional(text),
 });
 

@@ -53,7 +53,7 @@ export function awaitedRunOf(state: ServiceState): LostRun | undefined {
   if (view.volumes.size === 0 || !hasRun(state)) return undefined;
   const { known } = sourcesOf(view, service);
   return lossOf(state, { known, guessed: [] }, (slot, { data }) => {
-    const replacement = data?.replacement;
+    const replacement = data?.replacement?.holdsServices ? data.replacement : undefined;
     const runs = runsOf(slot);
     const isUntried = !service.withoutRun && !runs.some((task) => runsPresentSpec(state, task));
     const last = isUntried ? runs.at(-1) : undefined;

@@ -48,7 +48,7 @@ function candidatesOf(view: StoreView, scope: Scope): Service[] {
 }
 
 function mayHold({ data }: Volume): boolean {
-  return data?.replacement !== undefined;
+  return data?.replacement?.holdsServices === true;
 }
 
 /**

@@ -13,7 +13,7 @@ export const EARLIER_REWINDS_MAX = 32;
 /** Returns a replacement and those before it, the newest first. */
 export function rewindsOf(replacement: Replacement | undefined): Rewind[] {
   if (replacement === undefined) return [];
-  const { operationId: _id, former: _former, earlier = [], ...last } = replacement;
+  const { operationId: _id, former: _former, holdsServices: _holds, earlier = [], ...last } = replacement;
   return [last, ...earlier];
 }
 
@@ -24,7 +24,7 @@ export function rewindsOf(replacement: Replacement | undefined): Rewind[] {
 export function forgottenReplacement(known: Replacement | undefined, nowMs: number): Replacement {
   const earlier = rewindsOf(known).slice(0, EARLIER_REWINDS_MAX);
   return {
-    ...{ kind: 'failover', operationId: 0, atMs: nowMs, asOfMs: 0, isAutomatic: true },
+    ...{ kind: 'failover', operationId: 0, atMs: nowMs, asOfMs: 0, isAutomatic: true, holdsServices: true },
     ...(earlier.length > 0 && { earlier }),
     ...(known?.hostname && { hostname: known.hostname }),
   };

@@ -154,6 +154,8 @@ export interface Replacement extends Rewind {
   readonly former?: { readonly nodeId: NodeId; readonly generation: number };
   /** The host name under which the restored data was written, if the backup tells it. */
   readonly hostname?: string;
+  /** Services wait for the runs that the data lacks. Absent before release 0.7.0, so that an upgrade stops no service. */
+  readonly holdsServices?: boolean;
 }
 
 /** Writes that a failover, or an automatic restore or reset, may have left in the replaced folder. */

@@ -48,6 +48,7 @@ const replacement = object<types.Replacement>(
   {
     isAutomatic: flag,
     hostname: text,
+    holdsServices: flag,
     earlier: shortList(object<types.Rewind>(rewind, { isAutomatic: flag })),
     former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, {}),
   },

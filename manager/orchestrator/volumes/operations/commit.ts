@@ -104,7 +104,7 @@ function replacementOf(
   const former = isSkipped ? data?.replacement?.former : own;
   const earlier = rewindsOf(data?.replacement).slice(isSkipped ? 1 : 0, EARLIER_REWINDS_MAX);
   return {
-    ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(view, volume) },
+    ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(view, volume), holdsServices: true },
     ...(former && { former }),
     ...((isAutomatic || data?.isUnconfirmed) && { isAutomatic: true }),
     ...(earlier.length > 0 && { earlier }),

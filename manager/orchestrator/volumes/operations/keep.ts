@@ -46,6 +46,7 @@ function keptDataOf(volume: Placed, operationId: number, nowMs: number): VolumeD
       operationId,
       atMs: nowMs,
       asOfMs,
+      holdsServices: true,
       ...(earlier.length > 0 && { earlier }),
     },
   };

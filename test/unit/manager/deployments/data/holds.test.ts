@@ -11,7 +11,7 @@ import type { Problem } from '#proto/types/problem.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Verdict } from '#proto/types/verdict.ts';
-import type { VolumeData } from '#proto/types/volumes/volume.ts';
+import type { Replacement, VolumeData } from '#proto/types/volumes/volume.ts';
 import { composed, database, job, StackWithData } from './stack-with-data.ts';
 
 const FAILS_OVER = { 'shoal.volume.on-node-loss': 'standby', 'shoal.volume.standby': '10m' };
@@ -56,6 +56,10 @@ function verdictAfterMinute(sim: StackWithData, name: string): Verdict | undefin
 
 function dueProblemOf(sim: StackWithData): Problem | undefined {
   return findProblems(sim).find(({ kind }) => kind === 'job-due');
+}
+
+function changeData(sim: StackWithData, change: (data: VolumeData) => VolumeData): void {
+  sim.commit([put({ ...sim.volume(), data: change(sim.volume().data as VolumeData) })]);
 }
 
 for (const [kind, step] of Object.entries(STEPS)) {
@@ -166,6 +170,14 @@ test('holds: a service that shares its volume with the job waits, also through a
 test('holds: a guessed database stops no service', (t) => {
   const { sim, backup } = migrated((image) => job(image, {}));
   sim.restore(backup);
+  t.deepEqual([imagesOf(sim), sim.due()], ['cache:1 db:1 web:2', ['migrate']]);
+});
+
+test('holds: a restore by an earlier release stops no service', (t) => {
+  const { sim } = migrated();
+  const replacement: Replacement = { kind: 'restore', operationId: 1, atMs: sim.nowMs + 1, asOfMs: 1 };
+  changeData(sim, (data) => ({ ...data, replacement }));
+  sim.advance(60_000);
   t.deepEqual([imagesOf(sim), sim.due()], ['cache:1 db:1 web:2', ['migrate']]);
 });
 
