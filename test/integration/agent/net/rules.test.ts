@@ -25,7 +25,7 @@ const BRIDGE = {
   ...{ subnet: '172.17.0.0/16', ipv6: { subnet: 'fd17::/64', gateway: 'fd17::1' } },
 };
 const VIPS = { db: '10.0.1.200', web: '10.0.1.201', other: '10.0.1.202' };
-const PORTS = { published: 8080, ofHost: 8081, proxied: 8082 };
+const PORTS = { published: 8080, ofHost: 8081 };
 const REFUSED = 'ECONNREFUSED';
 
 let topology: Topology;
@@ -178,6 +178,19 @@ test.serial('allow-from: published ports and host ports judge the address of the
   t.is(await ask(host, '127.0.0.1', PORTS.published), 'db');
   t.is(await ask(host, tasks.db.sandbox.meshAddr as string), 'db', 'routes and checks come this way');
 });
+
+test.serial(
+  'allow-from: a port with the PROXY protocol refuses a client before the proxy accepts it',
+  async (t) => {
+    const plain = cluster.services.get('db' as ServiceId) as ServiceInfo;
+    t.teardown(() => void cluster.services.set(plain.id, plain));
+    cluster.balance('db', { proxyProtocol: 'v1' });
+    await setRules('db', { allowFrom: OFFICE.ip });
+    const from = (localAddress: string) => ask(ext, lanAddress(1), PORTS.published, { localAddress });
+    // The task does not expect the header, and responds with an empty 400.
+    t.deepEqual([await from(OFFICE.ip), await from(STRANGER.ip)], ['', REFUSED]);
+  },
+);
 
 test.serial('allow-to: a task reaches only its entries and DNS, and still responds', async (t) => {
   const { web } = tasks.web;
