@@ -111,7 +111,7 @@ export class HostGrants {
     const applied = fresh.length === 0 ? undefined : this.#modules.apply();
     for (const answer of fresh) answer.applied = applied;
     try {
-      await Promise.all(given.map((answer) => answer.applied));
+      await Promise.all(given.flatMap((answer) => answer.applied ?? []));
     } catch (error) {
       // The next query tries again.
       for (const answer of covered.values()) answer.applied = undefined;

@@ -109,7 +109,8 @@ function missingText(spec: ServiceSpec, name: string, services: readonly Known[]
   const stack = stackOf(spec.labels);
   const lettersOf = (text: string): string => [...text].sort().join('');
   // Swapped letters are one slip.
-  const slipsTo = (other: string): number => (lettersOf(other) === lettersOf(name) ? 1 : editDistance(other, name));
+  const slipsTo = (other: string): number =>
+    lettersOf(other) === lettersOf(name) ? 1 : editDistance(other, name);
   const near = services
     .filter(({ labels }) => stack !== undefined && stackOf(labels) === stack)
     .map((each) => shortName(stack ?? '', each.name))

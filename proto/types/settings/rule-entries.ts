@@ -5,7 +5,7 @@ import type { ValueType } from './value-types.ts';
 /* The values of the labels `shoal.network.allow-from` and `shoal.network.allow-to`. */
 
 /** Both ends are included. */
-export interface PortRange {
+interface PortRange {
   readonly protocol: PortProtocol;
   readonly first: number;
   readonly last: number;

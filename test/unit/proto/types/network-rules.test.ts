@@ -26,7 +26,7 @@ test('rule entries: a mistyped entry makes the whole value invalid', (t) => {
   t.is(ALLOWED_CLIENTS.parse('web, a.test'), undefined);
 });
 
-test('rule entries: any text is refused, or means the same when it is written and read again', (t) => {
+test('rule entries: any text is refused, or means the same when it is written and read again', async (t) => {
   const pieces = ['db', 'none', 'a.test', '*.', '.', ':', '::', '[', ']', '/', '-', ',', ' ', '\n', '%', ';'];
   const numbers = ['0', '1', '24', '80', '65535', '10.0.0.1', '2001:db8', 'ffff', 'udp', 'tcp', 'É'];
   const texts = fc.string({ unit: fc.constantFrom(...pieces, ...numbers), maxLength: 8 });
@@ -35,9 +35,9 @@ test('rule entries: any text is refused, or means the same when it is written an
     const written = normal(text);
     if (written === undefined) return;
     t.regex(written, /^[\w.:*/[\], -]+$/);
-    t.deepEqual(meaningOf(written), meaningOf(text));
+    t.deepEqual(meaningOf(written), meaningOf(text), text);
   };
-  fc.assert(fc.property(fc.oneof(texts, fc.string()), isStable), { numRuns: 20_000 });
+  await fc.assert(fc.property(fc.oneof(texts, fc.string()), isStable), { numRuns: 20_000 });
 });
 
 function verdictTo(allowTo: string, server: Party, port = 443, protocol = 'tcp'): string {
