@@ -138,9 +138,15 @@ async function saveImages(
 
 async function record({ store }: BackupKeeperModules, outcome: Outcome): Promise<void> {
   await retryOutOfSequence(async () => {
-    const { cluster } = store.view();
+    const view = store.view();
+    const { cluster } = view;
     if (cluster === undefined) return;
-    const last = outcome.last ? recordAfter(cluster.backup?.last, outcome.last) : cluster.backup?.last;
+    const startedAtMs = cluster.backup?.startedAtMs ?? 0;
+    const isRequested =
+      (backupDueAtMs(cluster, startedAtMs, lastDeploymentEndMs(view)) ?? Infinity) > startedAtMs;
+    const last = outcome.last
+      ? recordAfter(cluster.backup?.last, outcome.last, isRequested)
+      : cluster.backup?.last;
     await store.update(withBackupState(cluster, { backup: { ...outcome, ...(last && { last }) } }));
   });
 }

@@ -29,7 +29,7 @@ export interface BackupSeries {
   /** restic's times of the newest backup with and without this one; 0 if there is none. */
   readonly newestAtMs: number;
   readonly previousAtMs: number;
-  /** How many of the kept ones the last check did not find. */
+  /** How many of the kept ones the last check did not find; absent unless it has reported a loss. */
   readonly missing?: number;
   /** How many had been lost before, and the time of the backup that noticed the last of those. */
   readonly lost?: number;

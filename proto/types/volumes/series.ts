@@ -36,17 +36,26 @@ export function countSeries(
   return { key, kept: others.length - expired, expired, newestAtMs, previousAtMs: others.at(-1)?.atMs ?? 0 };
 }
 
-/** Returns the record of a new backup, with the older ones that were lost since the `last`. */
-export function recordAfter(last: VolumeBackup | undefined, written: VolumeBackup): VolumeBackup {
+/**
+ * Returns the record of a new backup, with the older ones that were lost since the `last`. A backup that a user has requested
+ * acknowledges the losses that a check has reported.
+ */
+export function recordAfter(
+  last: VolumeBackup | undefined,
+  written: VolumeBackup,
+  isRequested: boolean,
+): VolumeBackup {
   const [before, { series, atMs }] = [last?.series, written];
   if (series === undefined || before?.key !== series.key || last?.repository !== written.repository)
     return written;
   // A backup whose result the managers never got may have deleted some.
   const isComparable = series.previousAtMs <= before.newestAtMs;
-  const expected = before.kept + (last?.isMissing || last?.lacksImages ? 0 : 1);
+  const isAcknowledged = isRequested && before.missing !== undefined;
+  const acknowledged = isAcknowledged ? (before.missing ?? 0) : 0;
+  const expected = before.kept - acknowledged + (last?.isMissing || last?.lacksImages ? 0 : 1);
   const gone = isComparable ? Math.max(0, expected - series.kept - series.expired) : 0;
   const { lost: known = 0, lostAtMs = atMs } = before;
-  const lost = gone + (atMs - lostAtMs < REPORTED_MS_MIN ? known : 0);
+  const lost = gone + (isAcknowledged || atMs - lostAtMs >= REPORTED_MS_MIN ? 0 : known);
   if (lost === 0) return written;
   return { ...written, series: { ...series, lost, lostAtMs: gone > 0 ? atMs : lostAtMs } };
 }
@@ -58,7 +67,10 @@ export function withMissingCounted(backup: VolumeBackup, stored: readonly Stored
   if (stored.some((each) => each.atMs > series.newestAtMs && seriesKeyOf(each) === series.key)) return backup;
   const missing =
     series.kept - wholeBackupsOf(series.key, stored).filter(({ id }) => id !== backup.id).length;
-  return { ...backup, series: { ...series, ...(missing > 0 && { missing }) } };
+  return {
+    ...backup,
+    series: { ...series, ...((missing > 0 || series.lost) && { missing: Math.max(0, missing) }) },
+  };
 }
 
 /** Returns how many backups before this one are gone, although retention has not deleted them. */

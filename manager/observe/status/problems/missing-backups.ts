@@ -48,6 +48,6 @@ function lossOf({
     summary: volume
       ? `volume ${volume.id}: older backups are missing`
       : 'older backups of the managers are missing',
-    cause: `repository ${repository} has lost ${older} of the older backups, which retention has not deleted: ${REMEDY}. The report ends with a backup that is written a day after the first one since the loss`,
+    cause: `repository ${repository} has lost ${older} of the older backups, which retention has not deleted: ${REMEDY}. To end this report, run "shoal backup verify", and then make a backup`,
   };
 }

@@ -135,10 +135,11 @@ function completed({ view, nowMs }: Pass, volume: Operating): VolumeRow {
   const { operation } = volume;
   const { backup, mark } = operation.status ?? {};
   const written = backup && { ...backup, ...(mark && { mark }) };
+  const isRequested = !operation.isAutomatic && !operation.isForDeployment;
   switch (operation.kind) {
     case 'backup':
       return succeeded(
-        { ...volume, ...(written && { lastBackup: recordAfter(volume.lastBackup, written) }) },
+        { ...volume, ...(written && { lastBackup: recordAfter(volume.lastBackup, written, isRequested) }) },
         nowMs,
       );
     case 'standby':

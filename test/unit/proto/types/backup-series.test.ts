@@ -8,6 +8,7 @@ import { countSeries, lostBefore, recordAfter, withMissingCounted } from '#proto
 class History {
   nowMs = 0;
   uid = 'u';
+  isRequested = false;
   stored: StoredBackup[] = [];
   last: VolumeBackup | undefined;
 
@@ -21,7 +22,8 @@ class History {
       const deletable = deletableOf(listed, listed.slice(0, -3), atMs);
       this.stored = listed.filter((each) => !deletable.includes(each));
       const series = countSeries(written, listed, deletable);
-      if (isRecorded) this.last = recordAfter(this.last, { id: written.id, atMs, sizeBytes: 1, series });
+      if (isRecorded)
+        this.last = recordAfter(this.last, { id: written.id, atMs, sizeBytes: 1, series }, this.isRequested);
     }
   }
 
@@ -65,6 +67,18 @@ test('series: the next backup hides no loss, which is then reported for a day', 
   history.stored = [];
   history.backUp(HOUR_MS, 24);
   t.is(history.check(), 5);
+  history.backUp(HOUR_MS);
+  t.is(history.check(), 0);
+});
+
+test('series: a requested backup ends the report of a loss, but only after a check', (t) => {
+  const history = new History();
+  history.isRequested = true;
+  history.backUp(HOUR_MS, 5);
+  history.stored.shift();
+  history.backUp(HOUR_MS, 2);
+  history.stored.shift();
+  t.is(history.check(), 2);
   history.backUp(HOUR_MS);
   t.is(history.check(), 0);
 });
