@@ -70,9 +70,14 @@ export function resumption(view: StoreView, nowMs: number): { expects: Expectati
     changes: [
       ...stacks.map(resumed),
       ...suspendedLists(view).map(({ id }): Change => ({ kind: 'delete', table: 'addressList', id })),
-      ...volumes.flatMap((row) => (row.data ? put({ ...row, data: confirmed(row.data) }) : [])),
+      ...volumes.flatMap((row) => (row.data ? put({ ...row, data: released(row.data) }) : [])),
     ],
   };
+}
+
+/** The user's word also ends the wait that follows the managers' start. */
+function released({ isHeldBack: _, ...data }: VolumeData): VolumeData {
+  return confirmed(data);
 }
 
 function suspendedStacks({ stacks }: StoreView): Stack[] {

@@ -5,6 +5,7 @@ import { resumption, suspendedView } from '#manager/control/suspensions.ts';
 import { pendingVolumesOf } from '#manager/deployments/removal/volumes.ts';
 import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
+import { coldStartUpdate } from '#manager/orchestrator/volumes/cold-start.ts';
 import { acknowledged } from '#manager/orchestrator/volumes/operations/losses.ts';
 import { beginBackup, beginFailover } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
@@ -56,6 +57,7 @@ for (const policy of ['empty', 'restore', 'standby'])
     cluster.advance(60 * MINUTE_MS);
     t.is(cluster.describe('data'), 'a 1 ready');
     t.regex(suspendedView(cluster.view).Suspended.join(), /on-node-loss=\w+ of volume data/);
+    cluster.commit(coldStartUpdate(cluster.view).changes);
     cluster.commit(resumption(cluster.view, cluster.nowMs).changes);
     cluster.advance(MINUTE_MS);
     t.regex(cluster.describe('data'), /^[bc] 2 ready/);
