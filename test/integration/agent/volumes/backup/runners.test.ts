@@ -52,17 +52,20 @@ test.serial(
   },
 );
 
-test.serial('a backup of a generation that restored managers do not know is as of no known time', async (t) => {
-  await using lab = new BackupLab();
-  await lab.backUp();
-  const asOfMsWith = async (generation: number): Promise<number | undefined> => {
-    const job = lab.job();
-    const stamp = { ...job.operation.stamp, generation: job.operation.stamp.generation + generation };
-    const data = { stamp, state: 'ready', isUnconfirmed: true } as const;
-    return (await lab.download({ ...job, volume: { ...job.volume, data } })).asOfMs;
-  };
-  t.deepEqual([await asOfMsWith(0), await asOfMsWith(-1)], [undefined, 0]);
-});
+test.serial(
+  'a backup of a generation that restored managers do not know is as of no known time',
+  async (t) => {
+    await using lab = new BackupLab();
+    await lab.backUp();
+    const asOfMsWith = async (generation: number): Promise<number | undefined> => {
+      const job = lab.job();
+      const stamp = { ...job.operation.stamp, generation: job.operation.stamp.generation + generation };
+      const data = { stamp, state: 'ready', isUnconfirmed: true } as const;
+      return (await lab.download({ ...job, volume: { ...job.volume, data } })).asOfMs;
+    };
+    t.deepEqual([await asOfMsWith(0), await asOfMsWith(-1)], [undefined, 0]);
+  },
+);
 
 test.serial('a repository that is missing after earlier backups is not created again', async (t) => {
   await using lab = new BackupLab();
