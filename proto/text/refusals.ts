@@ -6,13 +6,11 @@ import type {
   RefusalsView,
   RuleCheck,
 } from '../api/network.ts';
-import { isIpv6 } from '../base/ip.ts';
-import { RULE_SETTINGS } from '../types/settings/network-table.ts';
 import { shortName } from '../types/stacks.ts';
 
-/* The wording of refusals and checks of network rules. */
+/* The wording of refusals and checks of network rules. The console loads it, so it cannot import the parsers of labels. */
 
-export const RULE_LABELS = { to: RULE_SETTINGS.allowTo.label, from: RULE_SETTINGS.allowFrom.label } as const;
+export const RULE_LABELS = { to: 'shoal.network.allow-to', from: 'shoal.network.allow-from' } as const;
 
 export function peerText({ Service, HostNames, Address }: PeerView): string {
   return Service ?? HostNames?.join(', ') ?? Address;
@@ -26,7 +24,7 @@ export function refusalKey({ Service, Direction, Peer, Protocol, Port, Passed }:
 /** Returns a server with its port, as an entry names it. */
 export function serverText(name: string, protocol: string, port: number | undefined): string {
   if (port === undefined) return `${name} (${protocol})`;
-  return `${isIpv6(name) ? `[${name}]` : name}:${port}${protocol === 'tcp' ? '' : `/${protocol}`}`;
+  return `${name.includes(':') ? `[${name}]` : name}:${port}${protocol === 'tcp' ? '' : `/${protocol}`}`;
 }
 
 export function endsOf({ Service, Direction, Peer, Protocol, Port }: Refusal): {
@@ -84,7 +82,7 @@ export function ruleCheckText({ Service, Label, Verdict, Entry }: RuleCheck): st
     'own-service': `${Label} of ${Service} always allows the service's own tasks`,
     entry: `${Label} of ${Service} allows this by the entry "${Entry}"`,
     refused: `${Label} of ${Service} has no entry for this`,
-    recorded: `${Label} of ${Service} has no entry for this, but ${RULE_SETTINGS.enforcesRules.label} is false`,
+    recorded: `${Label} of ${Service} has no entry for this, but shoal.network.enforce is false`,
   };
   return texts[Verdict];
 }
