@@ -12,7 +12,7 @@ const NETWORK = 'backend';
 const PUBLISHED_PORT = 8_080;
 const COMMAND = ['sh', '-c', 'busybox httpd -p 80 && exec obedient'];
 const CHANGES = 20;
-const POLL_MS = 2;
+const POLL_MS = 5;
 /** Pause before each change, in which the nodes finish the work of the previous one. */
 const SETTLE_MS = 500;
 
@@ -56,18 +56,18 @@ export async function ruleChanges(signal: AbortSignal): Promise<number[]> {
   return found;
 }
 
+/** No attempt waits for the one before, whose first packet may be repeated only after a second. */
 async function follows(host: string, isAllowed: boolean, signal: AbortSignal): Promise<void> {
-  while ((await connects(host)) !== isAllowed) await sleep(POLL_MS, undefined, { signal });
-}
-
-function connects(host: string): Promise<boolean> {
-  return new Promise((resolve) => {
+  using sockets = new DisposableStack();
+  const results = new Set<boolean>();
+  while (!results.has(isAllowed)) {
     const socket = connect(PUBLISHED_PORT, host, () => {
+      results.add(true);
       socket.destroy();
-      resolve(true);
     });
-    socket.on('error', () => resolve(false));
-  });
+    sockets.adopt(socket, () => socket.destroy()).on('error', () => results.add(false));
+    await sleep(POLL_MS, undefined, { signal });
+  }
 }
 
 function webSpec(client: string): object {
