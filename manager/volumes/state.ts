@@ -5,6 +5,7 @@ import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/vol
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { dataLossOf, lossOf } from '../orchestrator/volumes/operations/nodes.ts';
 import { majorOutcomesOf } from '../orchestrator/volumes/operations/operation.ts';
+import { whyNotGivenUp } from '../orchestrator/volumes/operations/serving.ts';
 import { whyOutdated } from '../orchestrator/volumes/outdated.ts';
 import { waysOutOf } from '../orchestrator/volumes/recovery.ts';
 import { isSplit } from '../orchestrator/volumes/sharing.ts';
@@ -35,6 +36,8 @@ export function stateOf(view: StoreView, volume: Volume, nowMs: number): State {
 function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeData, nowMs: number): State {
   if (state === 'new' || nodeId === undefined) return { State: 'new' };
   const waysOut = (): string => waysOutOf(view, volume);
+  const serving = whyNotGivenUp(view, [volume], nowMs);
+  if (serving !== undefined) return { State: 'node down', Message: serving };
   const loss = lossOf(view, nodeId);
   if (loss !== undefined) return { State: 'node down', Message: `${loss}: bring it back, or ${waysOut()}` };
   const failure = dataLossOf(view, nodeId);

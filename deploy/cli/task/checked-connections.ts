@@ -9,7 +9,6 @@ export class CheckedConnections {
   readonly #service: string;
   readonly #report: (error: unknown) => void;
   readonly #taskIds = new Map<Socket, string>();
-  #isReading = false;
 
   constructor(client: EngineClient, service: string, report: (error: unknown) => void) {
     this.#client = client;
@@ -25,13 +24,11 @@ export class CheckedConnections {
 
   /** Resets the connections to tasks that fail the check. A task that is being stopped keeps its connections until it ends. */
   async resetFailing(): Promise<void> {
-    if (this.#taskIds.size === 0 || this.#isReading) return;
+    if (this.#taskIds.size === 0) return;
     const open = [...this.#taskIds];
     const query = { filters: { service: [this.#service] } };
-    this.#isReading = true;
     // While the managers do not respond, the last result counts, as in the cluster.
     const tasks = await callApi(this.#client, 'GET /tasks', { query }).catch(() => []);
-    this.#isReading = false;
     for (const { ID, GetsTraffic, DesiredState } of tasks) {
       const sockets = open.filter(([socket, taskId]) => taskId === ID && !socket.destroyed);
       if (GetsTraffic !== false || DesiredState !== 'running' || sockets.length === 0) continue;

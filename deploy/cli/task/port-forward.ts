@@ -8,6 +8,7 @@ import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { printable } from '../printable.ts';
+import { DONE, NO_DEADLINE, waitUntil } from '../progress/wait.ts';
 import { CheckedConnections } from './checked-connections.ts';
 import { type ChoiceOpts, chooseServer, nodeOption, type Server } from './choose.ts';
 
@@ -84,6 +85,9 @@ async function serve(
   console.log(
     `Forwarding ${LOOPBACK}:${(server.address() as AddressInfo).port} to port ${remote} of ${name}`,
   );
-  using _checks = setInterval(() => void checked.resetFailing(), CHECK_EVERY_MS);
-  await once(server, 'close');
+  const opts = { see: 'shoal ps', deadlineMs: NO_DEADLINE, pollMs: CHECK_EVERY_MS, display: false } as const;
+  await waitUntil(opts, async () => {
+    await checked.resetFailing();
+    return server.listening ? { waiting: [] } : DONE;
+  });
 }

@@ -111,6 +111,7 @@ function addFailover(volume: Command): void {
     .command('keep <volume>')
     .description('Continue with the older data of a server that has returned from a snapshot')
     .addOption(acceptOption())
+    .addOption(yesOption())
     .action((name: string, opts: AcceptOpts, command: Command) => keep(clientFor(command), name, opts));
 }
 

@@ -32,9 +32,10 @@ test('conventions: a command that asks accepts -y and --yes', (t) => {
   );
 });
 
-test('conventions: only passwords and the choice of a backup are asked for without confirm, which names the cluster', (t) => {
+test('conventions: only passwords and the choices of a restore are asked for without confirm, which names the cluster', (t) => {
   t.deepEqual(filesWith(/\.question\(|\baskLine\(/), [
     'cli/backup/repository.ts',
+    'cli/backup/restored.ts',
     'cli/confirm.ts',
     'cli/secret-input.ts',
   ]);

@@ -2,6 +2,7 @@ import test from 'ava';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { beginFailover, beginReset } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { planServing } from '#manager/volumes/serving.ts';
+import { stateOf } from '#manager/volumes/state.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { MINUTE_MS, OperatedCluster } from './operated-cluster.ts';
 
@@ -63,6 +64,12 @@ test('only a forced failover gives up tasks that serve, and no report withdraws 
   cluster.request((view, context) => beginFailover(view, 'data', { force: true }, context));
   serveFor(cluster, MINUTE_MS);
   t.like(cluster.volume('data').operation, { step: 'outlast-lease', standby: { isFenced: true } });
+});
+
+test('the state of a volume whose tasks serve advises starting the daemon', (t) => {
+  const cluster = served();
+  const { Message = '' } = stateOf(cluster.view, cluster.volume('data'), cluster.nowMs);
+  t.regex(Message, /start the daemon, which loses nothing. "shoal volume failover --force data"/);
 });
 
 test('a machine that is lost long after its daemon: the copy is too old for an automatic failover', (t) => {
