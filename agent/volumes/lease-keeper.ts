@@ -3,11 +3,10 @@ import type { Log } from '#proto/base/log.ts';
 import { unlessLate } from '#proto/base/wake.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { type AskForLeases, LeaseGrants } from './lease-grants.ts';
-import type { HeldLease } from './plan/lease-terms.ts';
+import { keptOf, type LeaseTerms } from './plan/lease-terms.ts';
 
 /** What the daemon tells its lease keeper. */
-export interface KeeperOrders {
-  readonly held: readonly HeldLease[];
+export interface KeeperOrders extends Pick<LeaseTerms, 'held' | 'watched'> {
   /** When the daemon was last granted all leases, by its own clock. The keeper only watches it change. */
   readonly renewedAtMs?: number | undefined;
 }
@@ -63,7 +62,7 @@ export class LeaseKeeper {
     const { renewedAtMs = this.#orders.renewedAtMs } = orders;
     if (renewedAtMs !== this.#orders.renewedAtMs)
       this.#silentFromMs = this.#modules.clock.monotonicMs() + SILENT_MS_MAX;
-    this.#orders = { held: orders.held, renewedAtMs };
+    this.#orders = { ...orders, renewedAtMs };
     this.#grants.keepOnly(orders.held);
   }
 
@@ -93,7 +92,7 @@ export class LeaseKeeper {
     onRound?.();
     const hasDisk = await this.#hasWorkingDisk();
     // No `await` between here and the requests: see `follow`.
-    const held = this.#orders.held.filter(({ taskIds }) => taskIds.some(isRunning));
+    const held = keptOf(this.#orders).filter(({ taskIds }) => taskIds.some(isRunning));
     const serving = held.filter(({ taskIds }) =>
       taskIds.some((id) => isRunning(id) && !this.#failed.has(id)),
     );

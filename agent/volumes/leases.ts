@@ -9,7 +9,7 @@ import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { ASK_MS_MAX, type AskForLeases, LeaseGrants } from './lease-grants.ts';
 import type { KeeperOrders } from './lease-keeper.ts';
-import { type LeaseTerms, NO_TERMS, nextTerms } from './plan/lease-terms.ts';
+import { keptOf, type LeaseTerms, NO_TERMS, nextTerms } from './plan/lease-terms.ts';
 import type { StepRunner } from './step-runner.ts';
 
 export interface LeasesModules {
@@ -70,7 +70,7 @@ export class Leases implements AsyncDisposable {
     this.#peers = assigned.peers;
     const next = { ...this.#terms, ...nextTerms(this.#terms, assigned) };
     // Also if the terms stay: a task may have got its process.
-    if (next.held.length + this.#terms.held.length > 0) void this.#instructions.run();
+    if (keptOf(next).length + keptOf(this.#terms).length > 0) void this.#instructions.run();
     if (sameValue(next, this.#terms)) return;
     this.#change({ ...next, version: assigned.version });
     void this.#renewals.run();
@@ -160,7 +160,7 @@ export class Leases implements AsyncDisposable {
     const { ask, clock, log } = this.#modules;
     const { held, released } = this.#terms;
     this.#cancelTimer?.();
-    if (this.#stopping.signal.aborted || held.length + released.length === 0) return;
+    if (this.#stopping.signal.aborted || keptOf(this.#terms).length + released.length === 0) return;
     this.#cancelTimer = clock.timer(RENEW_EVERY_MS, () => void this.#renewals.run());
     if (await this.#grants.renew(held, ask, this.#stopping.signal)) this.#renewedAtMs = clock.monotonicMs();
     void this.#instructions.run();
@@ -173,7 +173,8 @@ export class Leases implements AsyncDisposable {
   /** Returns the failure. */
   async #instructKeeper(): Promise<string | undefined> {
     const { instructKeeper, log } = this.#modules;
-    const orders = { held: this.#terms.held, renewedAtMs: this.#renewedAtMs };
+    const { held, watched } = this.#terms;
+    const orders = { held, ...(watched && { watched }), renewedAtMs: this.#renewedAtMs };
     const failure = await instructKeeper(orders).then(() => undefined, messageOf);
     if (failure !== undefined && failure !== this.#keeperFailure)
       log.warn('cannot instruct the lease keeper, retrying', { err: failure });

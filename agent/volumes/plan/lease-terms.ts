@@ -1,5 +1,6 @@
 import { type AssignedTask, type NodeAssignments, revisionKey } from '#proto/types/assignments.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isBoundTo, leaseHolderOf, namedMountsOf } from '#proto/types/volumes/rules.ts';
 
@@ -7,6 +8,8 @@ import { isBoundTo, leaseHolderOf, namedMountsOf } from '#proto/types/volumes/ru
 export interface LeaseTerms {
   /** The volumes whose tasks on this node need a lease. */
   readonly held: readonly HeldLease[];
+  /** The volumes that the leader would restore elsewhere. Their tasks need no lease, but the lease keeper reports that they run. */
+  readonly watched?: readonly HeldLease[];
   /** The volumes of which this node has the standby copy, with the node whose lease it renews. */
   readonly granted: readonly { readonly name: string; readonly holder: NodeId }[];
   /** Tasks that no longer need a lease, and may still have their fence. */
@@ -42,7 +45,21 @@ export function nextTerms(before: LeaseTerms, assigned: Assigned): LeaseTerms {
     .flatMap(({ taskIds }) => taskIds);
   const isFree = (id: TaskId): boolean =>
     assigned.tasks.has(id) && !held.some(({ taskIds }) => taskIds.includes(id));
-  return { held, granted, released: [...new Set([...before.released, ...freed])].filter(isFree) };
+  // A task with a lease still runs after a forced failover, and must not hold the restore of its other volumes back.
+  const watched = volumes
+    .filter((volume) => volume.data?.nodeId === self && isRestoredAfterLoss(volume))
+    .map((volume) => ({ name: volume.id, taskIds: heldLeaseOf(volume, assigned).taskIds.filter(isFree) }));
+  const released = [...new Set([...before.released, ...freed])].filter(isFree);
+  return { held, granted, released, ...((watched.length > 0 || before.watched) && { watched }) };
+}
+
+function isRestoredAfterLoss({ settings }: AssignedVolume): boolean {
+  return volumeSettingsOf({ labels: settings }).onNodeLoss === 'restore';
+}
+
+/** Returns the volumes whose tasks the lease keeper looks after. */
+export function keptOf({ held, watched = [] }: Pick<LeaseTerms, 'held' | 'watched'>): HeldLease[] {
+  return [...held, ...watched];
 }
 
 function isFenced({ standby, operation }: AssignedVolume): boolean {

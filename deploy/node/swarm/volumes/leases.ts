@@ -3,7 +3,7 @@ import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-c
 import type { KnownManager } from '#agent/session/managers.ts';
 import type { KeeperOrders } from '#agent/volumes/lease-keeper.ts';
 import { Leases } from '#agent/volumes/leases.ts';
-import type { LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
+import { keptOf, type LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
@@ -64,7 +64,7 @@ export function openLeases(modules: Modules, stack: AsyncDisposableStack): Lease
 }
 
 function keeperConfigOf(orders: KeeperOrders, { machine, identity, managers }: Modules): KeeperConfig {
-  const ids = new Set(orders.held.flatMap(({ taskIds }) => taskIds));
+  const ids = new Set(keptOf(orders).flatMap(({ taskIds }) => taskIds));
   const tasks = [...ids].flatMap((id) => processOf(machine.engine, id) ?? []);
   if (tasks.length === 0) return {};
   const self = identityOf(identity.current().certificate).nodeId;

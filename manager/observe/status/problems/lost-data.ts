@@ -53,12 +53,12 @@ export function outlookOf(context: CountedContext, nodeId: NodeId, volumes: read
 
 function outlookOfServing({ nodes }: StoreView, nodeId: NodeId, { id, standby }: Volume): Outlook {
   const name = nodeWordOf(nodeId, nodes.get(nodeId)?.description?.hostname);
-  const force = standby
+  const force = standby?.isFenced
     ? `. "shoal volume failover --force ${id}" blocks their traffic, and loses the writes since ${timeText(standby.atMs)}`
     : '';
   return {
     summary: `the daemon of node ${name} is down, while its database still runs`,
-    why: `the tasks of volume ${id} still serve, so the failover is held back: starting the daemon loses nothing${force}`,
+    why: `the tasks of volume ${id} still serve, so it is not replaced: starting the daemon loses nothing${force}`,
     next: `ssh ${name} systemctl restart shoal`,
   };
 }

@@ -63,7 +63,7 @@ function whyNeedless(view: StoreView, peers: readonly Operating[], nowMs: number
   if (!replacesData(kind)) return undefined;
   if (kind !== 'reset' && peers.some(({ data }) => data?.isHeldBack))
     return 'the managers have restarted, and the node may still be booting';
-  const serving = step === 'outlast-lease' ? whyServing(view, peers, nowMs) : undefined;
+  const serving = step === 'outlast-lease' || kind === 'restore' ? whyServing(view, peers, nowMs) : undefined;
   if (serving !== undefined) return serving;
   const returned = peers.find((volume) => hasLiveData(view, volume))?.data?.nodeId;
   return returned ? `node ${nodeNameOf(view.nodes, returned)} has returned` : whyRejoined(view, peers);

@@ -33,8 +33,9 @@ export function whyNotGivenUp(
   nowMs: number,
 ): string | undefined {
   const serving = volumes.find((volume) => servesUntilMs(view, volume, nowMs) > 0);
-  return (
-    serving &&
-    `${whyServing(view, [serving], nowMs)}: start the daemon, which loses nothing. "shoal volume failover --force ${serving.id}" blocks their traffic, and gives up the writes since the standby copy`
-  );
+  if (serving === undefined) return undefined;
+  const otherwise = serving.standby?.isFenced
+    ? `"shoal volume failover --force ${serving.id}" blocks their traffic, and gives up the writes since the standby copy`
+    : 'To give up their data, switch that server off first';
+  return `${whyServing(view, [serving], nowMs)}: start the daemon, which loses nothing. ${otherwise}`;
 }

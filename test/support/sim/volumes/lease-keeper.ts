@@ -1,6 +1,7 @@
 import { type ManagerCall, managerCalls } from '#agent/session/manager-calls.ts';
 import type { AskForLeases } from '#agent/volumes/lease-grants.ts';
 import { type KeeperOrders, LeaseKeeper } from '#agent/volumes/lease-keeper.ts';
+import { keptOf } from '#agent/volumes/plan/lease-terms.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
@@ -31,7 +32,7 @@ export function askerOf(
 
 /** As in deploy/node/lease-keeper. */
 export function instructKeeper(node: SimNode, orders: KeeperOrders, modules: KeeperModules): void {
-  if (orders.held.length === 0) return node.endKeeper();
+  if (keptOf(orders).length === 0) return node.endKeeper();
   node.keeper ??= startKeeper(node, modules);
   node.keeper.leases.follow(orders);
 }

@@ -101,6 +101,14 @@ for (const [fault, cause] of Object.entries(FAULTS))
     t.deepEqual(lab.serving, []);
   });
 
+test('lease keeper: reports a task whose volume would be restored, and sets no fence for it', async (t) => {
+  const lab = new KeeperLab();
+  lab.keeper.follow({ held: [], watched: [{ name: 'db', taskIds: ['t1' as TaskId] }] });
+  lab.hasFence = false;
+  await lab.clock.advance(3 * LIMITS.volumeLeaseMs);
+  t.deepEqual([lab.serving, [...lab.asked]], [['db'], ['manager']]);
+});
+
 test('lease keeper: reports nothing for a task that has ended', async (t) => {
   const lab = new KeeperLab();
   lab.isRunning = false;

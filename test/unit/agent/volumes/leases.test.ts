@@ -1,4 +1,5 @@
 import test from 'ava';
+import type { KeeperOrders } from '#agent/volumes/lease-keeper.ts';
 import { Leases } from '#agent/volumes/leases.ts';
 import type { LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
 import type { StepJob } from '#agent/volumes/step-runner.ts';
@@ -26,6 +27,7 @@ class LeaseLab {
   delayMs = 0;
   isDiskFull = false;
   keeperFailure = '';
+  orders: KeeperOrders | undefined;
   /** When the task's packets stop. */
   untilMs: number | undefined;
   #stored: LeaseTerms | undefined;
@@ -61,7 +63,8 @@ class LeaseLab {
         if (this.delayMs > 0) await this.clock.sleep(this.delayMs);
         return answer;
       },
-      instructKeeper: async () => {
+      instructKeeper: async (orders) => {
+        this.orders = orders;
         if (this.keeperFailure) throw new Error(this.keeperFailure);
       },
       fence: async (id, leftMs) => {
@@ -161,4 +164,21 @@ test("lease: the copy's node waits longer for a node that is down but still asks
     return endMs;
   };
   t.is((await waitedMs(true)) - (await waitedMs(false)), 15_000);
+});
+
+test('leases: the keeper watches the tasks of a volume with automatic restore, unless they have a lease', async (t) => {
+  const lab = new LeaseLab();
+  const settings = { 'shoal.volume.on-node-loss': 'restore' };
+  const watched = () => lab.orders?.watched?.flatMap(({ taskIds }) => taskIds);
+  await lab.assign(volumeOf(dataOf(1), { settings }));
+  await lab.restart();
+  await lab.clock.advance(1);
+  const before = lab.orders?.renewedAtMs;
+  await lab.clock.advance(5_000);
+  t.deepEqual([watched(), lab.untilMs], [['t1'], undefined]);
+  t.not(lab.orders?.renewedAtMs, before);
+  await lab.assign({ ...HELD, settings });
+  t.deepEqual(watched(), []);
+  await lab.assign(volumeOf(dataOf(1)));
+  t.deepEqual(watched(), []);
 });
