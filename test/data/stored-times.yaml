@@ -31,6 +31,7 @@ shifted:
   - volume.operation.stepAtMs
   - volume.outcomes.endedAtMs
   - volume.outcomes.startedAtMs
+  - volume.servedAtMs
   - volume.standby.atMs
 # The others stay.
 durations:

@@ -72,6 +72,7 @@ during the copy, for up to 5 s, and what it writes afterwards is lost.
 To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
 
 A tmpfs stays writable after a crash. In a container that Docker has restarted, it can be writable only for root.
+\`post_start\` runs after each start, as with \`docker compose restart\`. Compose does not run it after a crash.
 
 ### Single files
 
