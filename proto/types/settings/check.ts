@@ -86,6 +86,9 @@ export function valueProblem(kind: LabelledKind, name: string, value: string): s
   const label = splitRouteLabel(name)?.unnamed ?? name;
   const type = SETTINGS.find((setting) => setting.kind === kind && setting.label === label)?.type;
   if (type === undefined || type.parse(value) !== undefined) return undefined;
+  const part = type.wrongPart?.(value);
+  if (part !== undefined)
+    return `invalid entry ${JSON.stringify(part)} in label ${name}: expected ${type.expected}`;
   return `invalid label ${name}=${value}: expected ${type.expected}`;
 }
 

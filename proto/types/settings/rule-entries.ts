@@ -56,12 +56,22 @@ function entriesOf(
     expected: `${NOTHING}, or 1 to ${RULE_ENTRIES_MAX} ${kinds} separated by commas, such as ${example}`,
     parse(text) {
       if (text.trim() === NOTHING) return [];
-      const items = text.split(',').flatMap((item) => item.trim() || []);
+      const items = itemsOf(text);
       if (items.length === 0 || items.length > RULE_ENTRIES_MAX) return undefined;
       const entries = items.flatMap((item) => parseRuleEntry(item) ?? []).filter(fits);
       return entries.length === items.length ? entries : undefined;
     },
+    wrongPart: (text) =>
+      itemsOf(text).find((item) => {
+        const entry = parseRuleEntry(item);
+        return entry === undefined || !fits(entry);
+      }),
   };
+}
+
+/** A block scalar of YAML has one entry on each line. */
+function itemsOf(text: string): string[] {
+  return text.split(/[,\n]/).flatMap((item) => item.trim() || []);
 }
 
 /** Returns undefined for an invalid text. */

@@ -9,6 +9,8 @@ export interface ValueType<T> {
   readonly expected: string;
   /** Returns undefined for an invalid text, and never throws. `labels` are all labels of the object. */
   readonly parse: (text: string, labels?: LabelMap) => T | undefined;
+  /** For long lists: returns the entry that makes a text invalid, if one does. */
+  readonly wrongPart?: (text: string) => string | undefined;
 }
 
 export function oneOf<const T extends string>(...choices: T[]): ValueType<T> & { readonly choices: T[] } {

@@ -1,6 +1,7 @@
 import test from 'ava';
 import * as fc from 'fast-check';
 import { judgeConnection, type Party } from '#proto/types/network-rules.ts';
+import { valueProblem } from '#proto/types/settings/check.ts';
 import { ALLOWED_CLIENTS, ALLOWED_SERVERS, formatRuleEntries } from '#proto/types/settings/rule-entries.ts';
 
 function normal(text: string): string | undefined {
@@ -13,6 +14,7 @@ test('rule entries: each form is read, and written in its shortest form', (t) =>
     'db, db:5432, a_b:1-9/udp, 10.0.0.0/8:53/sctp, 1.2.3.4, ::/0, [2001:db8::/32]:443, *.a.test:443';
   t.is(normal(same), same);
   t.is(normal(' API.A.test:80/tcp ,\n[2001:0db8::1], 10.1.2.3/8,'), 'api.a.test:80, 2001:db8::1, 10.0.0.0/8');
+  t.is(normal('db:5432\r\na.test:443\n'), 'db:5432, a.test:443');
   t.deepEqual(ALLOWED_SERVERS.parse('none'), []);
 });
 
@@ -24,6 +26,8 @@ test('rule entries: a mistyped entry makes the whole value invalid', (t) => {
   ];
   t.deepEqual(wrong.filter(normal), []);
   t.is(ALLOWED_CLIENTS.parse('web, a.test'), undefined);
+  const problem = valueProblem('service', 'shoal.network.allow-from', 'web, a.test, db');
+  t.regex(problem ?? '', /^invalid entry "a.test" in label shoal.network.allow-from: expected/);
 });
 
 test('rule entries: any text is refused, or means the same when it is written and read again', async (t) => {
