@@ -7,7 +7,7 @@ import { RULE_SETTINGS } from '#proto/types/settings/network-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { shortName, stackOf } from '#proto/types/stacks.ts';
-import { candidatesOf, namedServicesOf } from '../orchestrator/policy/network-rules.ts';
+import { candidatesOf, namedServicesOf, serviceAtName } from '../orchestrator/policy/network-rules.ts';
 import type { StoreView } from '../store/view.ts';
 
 /* Checks the labels `shoal.network.allow-from` and `shoal.network.allow-to` against the cluster. */
@@ -17,7 +17,7 @@ type Known = Pick<ServiceSpec, 'name' | 'labels'> & Partial<Pick<ServiceSpec, 't
 
 export interface RuleProblem {
   readonly message: string;
-  /** Present if the problem is a missing service. `isStored`: the service's present rules name it, too. */
+  /** Present if an entry means nothing. `isStored`: the service's present rules have it, and this change is not the cause. */
   readonly missing?: { readonly isStored: boolean };
 }
 
@@ -79,14 +79,34 @@ export function ruleProblems(
     return [{ message: `the labels ${LABELS} cannot apply, because this service ${own}` }];
   const byName = new Map(services.map((each) => [each.name, each]));
   const stored = namedServicesOf(view.services.byName(spec.name)?.spec);
-  return namedServicesOf(spec).flatMap((name): RuleProblem[] => {
-    const [named] = candidatesOf(spec, name, previewOf).flatMap((each) => byName.get(each) ?? []);
+  const ofServices = namedServicesOf(spec).flatMap((name): RuleProblem[] => {
+    const candidates = candidatesOf(spec, name, previewOf);
+    const [named] = candidates.flatMap((each) => byName.get(each) ?? []);
     const why = named && whyNoRules(view, named);
     if (why !== undefined)
       return [{ message: `its network rules cannot name service ${name}, which ${why}` }];
     // A preview has the labels of production, but meets no service of another stack.
     if (named !== undefined || (previewOf !== undefined && byName.has(name))) return [];
+    if (candidates.some((each) => view.services.byName(each))) {
+      const message = `its network rules name the service ${name}, which this deployment removes: change or remove that entry`;
+      return [{ message, missing: { isStored: false } }];
+    }
     return [{ message: missingText(spec, name, services), missing: { isStored: stored.includes(name) } }];
+  });
+  return [...ofServices, ...hostProblems(view, spec, services)];
+}
+
+/** An entry with a host name covers no task, so it allows nothing if the name leads to a service. */
+function hostProblems(view: StoreView, spec: ServiceSpec, services: readonly Known[]): RuleProblem[] {
+  const hostsOf = (each: ServiceSpec | undefined): Set<string> =>
+    new Set(settingsOf(each).allowTo?.flatMap((entry) => (entry.kind === 'host' ? entry.name : [])));
+  const stored = hostsOf(view.services.byName(spec.name)?.spec);
+  return [...hostsOf(spec)].flatMap((host) => {
+    const server = serviceAtName(view, spec, host, services);
+    if (server === undefined) return [];
+    const name = shortName(stackOf(spec.labels) ?? '', server.name);
+    const message = `its network rules name the host ${host}, which leads to a service: write ${name} instead`;
+    return { message, missing: { isStored: stored.has(host) } };
   });
 }
 

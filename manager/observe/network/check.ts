@@ -13,7 +13,8 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { parseRuleEntry, type RuleEntry } from '#proto/types/settings/rule-entries.ts';
 import { findByNames, fullNamesOf } from '#proto/types/stacks.ts';
 import { findService } from '../../control/lookup.ts';
-import { meantService, networkRulesOf } from '../../orchestrator/policy/network-rules.ts';
+import { meantService, networkRulesOf, serviceAtName } from '../../orchestrator/policy/network-rules.ts';
+import { isRunning } from '../../orchestrator/slots.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
 import {
   type Path,
@@ -29,7 +30,8 @@ import {
 export function checkConnection(view: StoreView, clientName: string, serverName: string): ConnectionCheck {
   const [from, to] = [clientOf(clientName), serverOf(serverName)];
   const client = from.kind === 'service' ? ownerOfNetwork(view, findService(view, from.name)) : undefined;
-  const server = to.kind === 'service' ? ownerOfNetwork(view, serviceFor(view, client, to.name)) : undefined;
+  const named = serviceFor(view, client, to);
+  const server = named && ownerOfNetwork(view, named);
   const whole = wholeOf(view);
   for (const service of [client, server]) if (service) requireFiltered(whole, service);
   const port = { protocol: to.ports.protocol, port: to.ports.first };
@@ -42,7 +44,52 @@ export function checkConnection(view: StoreView, clientName: string, serverName:
   if (!client)
     throw invalid(`neither ${clientName} nor ${serverName} is a service: rules apply only to services`);
   requireOutside(whole, client, to);
-  return judged(whole, client, to, { path: withDoubt(pathToOutside(whole, client), client, to), port });
+  const path = withDoubt(pathToOutside(whole, client), client, to);
+  return withPublishedPort(view, judged(whole, client, to, { path, port }), client, nameOf(to), port);
+}
+
+/** Adds the verdict of the service that publishes the port, if `address` is that of a node. The client's tasks must all pass. */
+function withPublishedPort(
+  view: StoreView,
+  check: ConnectionCheck,
+  client: Service,
+  address: string,
+  port: Port,
+): ConnectionCheck {
+  const whole = wholeOf(view);
+  const nodes = [...whole.nodes.all()];
+  if (!check.Path.Exists || !nodes.some(({ status }) => status.addr === address)) return check;
+  const server = [...view.services.all()].find(({ endpoint }) =>
+    endpoint?.ports.some(
+      ({ protocol, publishedPort }) => protocol === port.protocol && publishedPort === port.port,
+    ),
+  );
+  if (server === undefined) return check;
+  const way = pathFromOutside(server, port);
+  const used = new Set([...whole.tasks.byService(client.id)].filter(isRunning).map(({ nodeId }) => nodeId));
+  const verdicts = nodes
+    .filter(({ id }) => used.size === 0 || used.has(id))
+    .flatMap(({ status: { addr = '' } }) => {
+      const node = parseRuleEntry(addr);
+      if (node === undefined) return [];
+      // A task counts as its node's address, and at a port of that node also as its service.
+      const tries = (addr === address ? [client, node] : [node]).map((end) =>
+        judged(whole, end, server, way),
+      );
+      const rules = tries.flatMap(({ Rules }) => Rules.slice(-1));
+      return { addr, rule: rules.find(({ Verdict }) => Verdict !== 'refused') ?? (rules[0] as RuleCheck) };
+    });
+  const worst = verdicts.find(({ rule }) => rule.Verdict === 'refused') ?? verdicts[0];
+  if (worst === undefined) return check;
+  return {
+    ...check,
+    Allowed: check.Allowed && worst.rule.Verdict !== 'refused',
+    Path: {
+      Exists: true,
+      Message: `${way.path.Message}, where ${check.Client} counts as its node ${worst.addr}`,
+    },
+    Rules: [...check.Rules, worst.rule],
+  };
 }
 
 function clientOf(text: string): RuleEntry {
@@ -66,9 +113,15 @@ function isSingle(entry: RuleEntry): boolean {
   return entry.kind === 'subnet' ? entry.subnet.first === entry.subnet.last : !entry.name.startsWith('*');
 }
 
-/** Returns the service that `name` would mean in the client's label. */
-function serviceFor(view: StoreView, client: Service | undefined, name: string): Service {
-  return (client && view.services.byName(meantService(view, client.spec, name))) ?? findService(view, name);
+/** Returns the service that the client means by `server`; undefined for an address or an outside host. */
+function serviceFor(view: StoreView, client: Service | undefined, server: RuleEntry): Service | undefined {
+  if (server.kind === 'subnet') return undefined;
+  const { kind, name } = server;
+  if (kind === 'service')
+    return (client && view.services.byName(meantService(view, client.spec, name))) ?? findService(view, name);
+  const specs = [...view.services.all()].map(({ spec }) => spec);
+  const found = client && serviceAtName(view, client.spec, name, specs);
+  return found && view.services.byName(found.name);
 }
 
 /** Returns the service whose network namespace the tasks of `service` use. */

@@ -67,6 +67,7 @@ export function suggestionsFor(
 ): LabelSuggestion[] {
   const needs = refusals
     .flatMap((each) => [each, ...atServer(view, each)])
+    .flatMap(forEachName)
     .filter((each) => !isAllowedNow(view, each));
   const byService = [...Map.groupBy(needs, ({ Service }) => Service)].sort(([a], [b]) => a.localeCompare(b));
   return byService.flatMap(([name, own]) => {
@@ -74,6 +75,13 @@ export function suggestionsFor(
     const concerns = own.some(({ Service, Peer }) => !only || [Service, Peer.Service].includes(only));
     return service && concerns ? labelsOf(view, service, own) : [];
   });
+}
+
+/** Several names may have led to one address, and the label may already cover some of them. */
+function forEachName(need: Need): Need[] {
+  return (
+    need.Peer.HostNames?.map((name) => ({ ...need, Peer: { ...need.Peer, HostNames: [name] } })) ?? [need]
+  );
 }
 
 /** A connection that the client's label has refused never met the server's. */

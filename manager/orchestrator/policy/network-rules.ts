@@ -1,3 +1,4 @@
+import type { NetworkId } from '#proto/types/ids.ts';
 import { hasRules } from '#proto/types/network-rules.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { serviceOfHook } from '#proto/types/pre-start.ts';
@@ -5,7 +6,7 @@ import type { Reach } from '#proto/types/reach.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { formatRuleEntries, NOTHING, type RuleEntry } from '#proto/types/settings/rule-entries.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
-import { fullNamesOf, stackOf } from '#proto/types/stacks.ts';
+import { fullNamesOf, shortName, stackOf } from '#proto/types/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import { holderOf } from './admission.ts';
 
@@ -65,4 +66,28 @@ export function namedServicesOf(spec: Pick<ServiceSpec, 'labels'> | undefined): 
   const { allowFrom = [], allowTo = [] } = settingsOf(spec);
   const names = [...allowFrom, ...allowTo].flatMap((entry) => (entry.kind === 'service' ? entry.name : []));
   return [...new Set(names)];
+}
+
+/** Returns the service to which a name with dots leads on the networks of `client`: `tasks.db`, `db.NETWORK` or an alias in its stack. */
+export function serviceAtName<T extends Named & Partial<Pick<ServiceSpec, 'task'>>>(
+  { networks }: StoreView,
+  client: ServiceSpec,
+  host: string,
+  services: readonly T[],
+): T | undefined {
+  const networkName = (target: string): string => networks.get(target as NetworkId)?.spec.name ?? target;
+  const own = new Set(client.task.networks?.map(({ target }) => networkName(target)));
+  const stack = stackOf(client.labels);
+  return services.find(({ name, labels, task }) =>
+    task?.networks?.some(({ target, aliases = [] }) => {
+      const network = networkName(target);
+      if (!own.has(network)) return false;
+      const ofStack =
+        stack !== undefined && stackOf(labels) === stack ? [shortName(stack, name), ...aliases] : [];
+      return [name, ...ofStack]
+        .flatMap((each) => [each, `tasks.${each}`])
+        .flatMap((each) => [each, `${each}.${network}`])
+        .some((each) => each.toLowerCase() === host);
+    }),
+  );
 }

@@ -46,6 +46,32 @@ test('network rules: a preview may keep the names of other stacks, and none may 
   t.regex(problemsOf('log')[0]?.message ?? '', /write the rules for web/);
 });
 
+test('network rules: a deployment cannot remove a service that they still name', async (t) => {
+  const db = specOf('db', { [FROM]: 'web' });
+  await using at = await storeWith(db, specOf('web'));
+  const [problem] = ruleProblems(at.store.view(), db, [db, specOf('site')], undefined);
+  t.deepEqual(problem?.missing, { isStored: false });
+  t.regex(problem?.message ?? '', /service web, which this deployment removes/);
+});
+
+test('network rules: a host name that leads to a service is refused', async (t) => {
+  const on = (spec: ServiceSpec, target: string, ...aliases: string[]): ServiceSpec => ({
+    ...spec,
+    task: { ...spec.task, networks: [{ target, aliases }] },
+  });
+  await using at = await storeWith(
+    on(specOf('db'), 'back', 'db.internal'),
+    on(specOf('far'), 'other', 'far.test'),
+  );
+  const check = (allowTo: string) =>
+    checkRules(at.store.view(), on(specOf('web', { 'shoal.network.allow-to': allowTo }), 'back'), {
+      isAlone: true,
+    });
+  for (const host of ['tasks.db', 'DB.back:5432', 'tasks.shop_db', 'db.internal'])
+    t.throws(() => check(host), { message: /leads to a service: write db instead/ });
+  t.deepEqual(check('db, db.test, far.test, *.internal'), []);
+});
+
 test('network rules: a pre_start hook counts as its service', async (t) => {
   const mode = { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 } as const;
   await using at = await storeWith({ ...specOf('web-pre-start-1'), mode });

@@ -5,6 +5,7 @@ import { scopedView } from '#manager/projects/scoped-view.ts';
 import type { ConnectionCheck, PeerView, Refusal, RefusalsView } from '#proto/api/network.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { endsOf, ruleCheckText, suggestionLines } from '#proto/text/refusals.ts';
+import { node } from '../api/lab.ts';
 import { ANN, BOB, ProjectLab, spec } from '../projects/lab.ts';
 
 const TO = 'shoal.network.allow-to';
@@ -94,6 +95,30 @@ test('check: names the entry of each end, and says if there is no way at all', a
   t.regex(await check('203.0.113.7', 'cart_web:80'), /^false; cart_web does not publish the port 80\/tcp/);
 });
 
+test('check: a name with dots may lead to a service', async (t) => {
+  await using lab = await open({ web: { [TO]: 'db:80' } });
+  for (const name of ['tasks.db', 'db.cart_net', 'tasks.cart_db']) {
+    const check = await lab.must<ConnectionCheck>(ANN, 'GET', checkTarget('cart_web', `${name}:80`));
+    t.like(check, { Allowed: true, Server: 'cart_db:80' });
+  }
+});
+
+test("check: at a node's address, the service that publishes the port must consent too", async (t) => {
+  await using lab = await open({});
+  const [own, other] = ['10.0.0.9', '198.51.100.2'];
+  lab.store.write([node('far', { status: { state: 'down', addr: other } })]);
+  const allowedAt = async (allowFrom: string): Promise<boolean[]> => {
+    await lab.deploy(stack({ db: { [FROM]: allowFrom } }), 'cart');
+    const checks = [own, other, '203.0.113.7'].map((address) =>
+      lab.must<ConnectionCheck>(ANN, 'GET', checkTarget('cart_web', `${address}:30020`)),
+    );
+    return (await Promise.all(checks)).map(({ Allowed }) => Allowed);
+  };
+  t.deepEqual(await allowedAt('batch'), [false, false, true]);
+  t.deepEqual(await allowedAt('web:80'), [true, false, true]);
+  t.deepEqual(await allowedAt(`${own}:80`), [true, true, true]);
+});
+
 test('check: refuses unclear ends, and knows no service of another project', async (t) => {
   await using lab = await open({});
   const refused = (client: string, server: string) => lab.refusal(ANN, 'GET', checkTarget(client, server));
@@ -149,12 +174,15 @@ test('suggest: keeps the entries, and also opens the server that a refused clien
   const labels = await follow(t, lab, [
     refusal('cart_web', 'to', { Service: 'cart_db' }, { Port: 5_432 }),
     refusal('cart_web', 'to', { HostNames: ['a.test', 'b.test'] }, { Protocol: 'udp' }),
+    refusal('cart_web', 'to', { HostNames: ['a.cdn.test', 'c.test'] }, { Port: 443 }),
     refusal('cart_web', 'to', { HostNames: ['printer'] }),
     refusal('cart_db', 'from', { Address: '2001:db8::7' }),
     ping,
   ]);
   t.deepEqual(labels, {
-    web: { [TO]: '*.cdn.test:443, 198.51.100.1, 203.0.113.9:80, a.test:80/udp, b.test:80/udp, db:5432' },
+    web: {
+      [TO]: '*.cdn.test:443, 198.51.100.1, 203.0.113.9:80, a.test:80/udp, b.test:80/udp, c.test:443, db:5432',
+    },
     db: { [FROM]: 'batch, [2001:db8::7]:80, web:5432' },
   });
 });
