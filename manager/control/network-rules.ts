@@ -87,7 +87,7 @@ export function ruleProblems(
       return [{ message: `its network rules cannot name service ${name}, which ${why}` }];
     // A preview has the labels of production, but meets no service of another stack.
     if (named !== undefined || (previewOf !== undefined && byName.has(name))) return [];
-    if (candidates.some((each) => view.services.byName(each))) {
+    if (candidates.flatMap((each) => view.services.byName(each) ?? []).some((each) => !each.pendingDelete)) {
       const message = `its network rules name the service ${name}, which this deployment removes: change or remove that entry`;
       return [{ message, missing: { isStored: false } }];
     }
