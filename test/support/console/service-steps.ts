@@ -132,7 +132,7 @@ async function onlyLooks(scene: Scene): Promise<void> {
   await page.getByRole('heading', { name: 'Revision 1' }).waitFor();
   t.deepEqual(await page.getByRole('main').getByRole('button').allInnerTexts(), []);
   const tabs = await page.getByRole('navigation', { name: 'Sections' }).getByRole('link').allInnerTexts();
-  t.deepEqual(tabs, ['Overview', 'Charts', 'Requests', 'Revisions']);
+  t.deepEqual(tabs, ['Overview', 'Charts', 'Requests', 'Connections', 'Revisions']);
   // The console's own client sends them, so that the requests have the viewer's session.
   const statusOf = (method: string, path: string): Promise<unknown> =>
     page.evaluate(`import('/assets/deploy/console/client/api.js')
