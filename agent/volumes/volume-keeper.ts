@@ -200,11 +200,18 @@ export class VolumeKeeper implements AsyncDisposable {
     generation,
     isCopied,
     lossId,
+    mark,
   }: Omit<Extract<FolderChange, { kind: 'setAside' }>, 'kind'>): Promise<void> {
     const { disk, clock } = this.#modules;
     const sinceMs = clock.wallMs();
     const expiry = isCopied && !this.#isInUse() ? { untilMs: sinceMs + COPY_KEPT_MS } : {};
-    await disk.setAside(this.#name, { generation, sinceMs, ...expiry, ...(lossId && { lossId }) });
+    await disk.setAside(this.#name, {
+      generation,
+      sinceMs,
+      ...expiry,
+      ...(lossId && { lossId }),
+      ...(mark && { mark }),
+    });
     this.#staleReaders = disk.containers(this.#name).filter(({ isRunning, writes }) => isRunning && !writes);
   }
 

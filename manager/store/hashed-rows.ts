@@ -46,7 +46,7 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
       copies: copies.map((copy) => ({
         ...copy,
         folder: copy.folder && { ...copy.folder, mark: undefined, isOutdated: undefined },
-        asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined })),
+        asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined, mark: undefined })),
       })),
       data: data && { ...data, replacement: undefined, isUnconfirmed: undefined, isHeldBack: undefined },
       standby: standby && { ...standby, ...UNHASHED_OF_STANDBY },

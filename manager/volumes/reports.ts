@@ -59,7 +59,7 @@ export function boundedReport(volumes: readonly ReportedVolume[]): ReportedVolum
     .map(({ folder, asides, status, ...rest }) => ({
       ...rest,
       ...(folder && { folder: boundedFolder(folder) }),
-      asides: boundedAsides(asides).map((aside) => ({ ...aside, path: cut(aside.path) })),
+      asides: boundedAsides(asides).map(boundedAside),
       ...(status && { status: boundedStatus(status) }),
     }));
 }
@@ -72,6 +72,10 @@ function boundedAsides(asides: readonly AsideFolder[]): readonly AsideFolder[] {
     .sort((a, b) => a.sinceMs - b.sinceMs)
     .slice(-LOSSES_MAX);
   return [...asides.filter((aside) => !ofLosses.includes(aside)), ...ofLosses].slice(-ASIDES_MAX);
+}
+
+function boundedAside({ path, mark, ...rest }: AsideFolder): AsideFolder {
+  return { ...rest, path: cut(path), ...(mark && mark.uid.length <= UID_CHARS_MAX && { mark }) };
 }
 
 function boundedFolder({ stamp, mark, labels, ...rest }: VolumeFolder): VolumeFolder {

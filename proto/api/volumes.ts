@@ -87,6 +87,8 @@ export interface LossView {
   readonly Node: string;
   /** The directory of the old data; absent until that node has returned and set it aside. */
   readonly Path?: string;
+  /** The directory is from a snapshot of this time, and lacks the later writes. */
+  readonly SnapshotAt?: string;
   /** The number of older losses that the span covers, too. */
   readonly Earlier?: number;
 }

@@ -84,6 +84,7 @@ const former = messageConverter<NonNullable<types.Replacement['former']>, wire.F
   {
     nodeId,
     generation: uint64,
+    mark: optional(mark),
   },
 );
 
@@ -121,6 +122,7 @@ const loss = messageConverter<types.WriteLoss, wire.WriteLoss>('loss of writes',
   untilMs: optional(uint64),
   earlierCount: optional(uint32),
   isAcknowledged: optional(flag),
+  mark: optional(mark),
 });
 
 const pendingLoad = messageConverter<types.PendingLoad, wire.PendingLoad>('dump to load', {
@@ -164,6 +166,7 @@ const aside = messageConverter<types.AsideFolder, wire.AsideFolder>('directory t
   sinceMs: uint64,
   untilMs: optional(uint64),
   lossId: optional(uint64),
+  mark: optional(mark),
 });
 
 const status = messageConverter<types.OperationStatus, wire.OperationStatus>('status of an operation', {

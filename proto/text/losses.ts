@@ -16,10 +16,13 @@ const CAUSES = {
 };
 
 /** Says what has lost the writes, and where they are. */
-export function lossCauseText({ Kind, Node, Path, Ongoing, Earlier }: LossView): string {
+export function lossCauseText({ Kind, Node, Path, SnapshotAt, Ongoing, Earlier }: LossView): string {
   const runs = Ongoing ? '. Until then, the old task may still run there' : '';
+  const what = SnapshotAt
+    ? `Only a snapshot of ${SnapshotAt.replace(/\.\d+/, '')}, without the later writes,`
+    : 'The old data';
   const place = Path
-    ? `The old data is on ${Node}, in ${Path}`
+    ? `${what} is on ${Node}, in ${Path}`
     : `The old data was on ${Node}, which sets it aside if it returns with its disk${runs}`;
   const more = Earlier
     ? `. The span covers ${Earlier} more before this loss, whose directories are kept, too`

@@ -75,7 +75,10 @@ of repositories and nodes, which have their own clocks:
   - volume.lastBackup.atMs
   - cluster.backup.last.mark.atMs
   - volume.mark.atMs
+  - volume.copies.asides.mark.atMs
   - volume.copies.folder.mark.atMs
+  - volume.data.replacement.former.mark.atMs
+  - volume.losses.mark.atMs
   - volume.lastBackup.mark.atMs
   - volume.operation.standby.mark.atMs
   - volume.operation.status.mark.atMs

@@ -2,7 +2,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isOlder, newestOf, recordOf } from '#proto/types/volumes/copies.ts';
 import { isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
-import type { AsideFolder, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { AsideFolder, VolumeData, VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import type { LocalFolder, LocalVolume, Staging } from '../disk.ts';
 import { isScratch } from '../disk.ts';
 
@@ -22,6 +22,7 @@ export type FolderChange =
       readonly generation: number;
       readonly isCopied: boolean;
       readonly lossId?: number;
+      readonly mark?: WriteMark;
     }
   | { readonly kind: 'promoteStaging' }
   | { readonly kind: 'promoteStandby'; readonly stamp: VolumeStamp }
@@ -44,11 +45,17 @@ export function nextChange(facts: VolumeFacts): FolderChange | undefined {
 /** Keeps the folder of a loss, and that which a restore replaces. Also an empty one: the volumes of a task go back together. */
 function keeping({ volume, local: { folder } }: VolumeFacts): FolderChange | undefined {
   if (folder?.stamp === undefined || folder.content === 'missing') return undefined;
-  const { generation } = folder.stamp;
+  const [{ generation }, { mark }] = [folder.stamp, folder];
   const loss = volume?.losses?.find(({ stamp }) => isSameStamp(stamp, folder.stamp));
   const { kind, former } = volume?.data?.replacement ?? {};
   if (loss === undefined && (kind !== 'restore' || former?.generation !== generation)) return undefined;
-  return { kind: 'setAside', generation, isCopied: false, ...(loss && { lossId: loss.id }) };
+  return {
+    kind: 'setAside',
+    generation,
+    isCopied: false,
+    ...(loss && { lossId: loss.id }),
+    ...(mark && { mark }),
+  };
 }
 
 /** Whether the node has the data of this generation. */

@@ -4,7 +4,7 @@ import type { Service } from '#proto/types/objects.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { compareCopies } from '#proto/types/volumes/copies.ts';
 import { hasLastingNodeFolder, hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
-import { folderOfLoss } from '#proto/types/volumes/losses.ts';
+import { folderOfLoss, snapshotMsOfLoss } from '#proto/types/volumes/losses.ts';
 import { isAt } from '#proto/types/volumes/parts.ts';
 import type { WriteMark } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -88,7 +88,8 @@ function waysToOldData({ nodes }: StoreView, volume: VolumeRow): string[] {
   return (volume.losses ?? []).flatMap((loss) => {
     const nodeId = folderOfLoss(volume, loss)?.nodeId;
     if (nodeId === undefined || isGone(nodes.get(nodeId))) return [];
-    return `"shoal volume restore ${volume.id} --from-aside --loss ${loss.id}" for the data on ${nodeNameOf(nodes, nodeId)} from before the ${loss.kind}`;
+    const what = snapshotMsOfLoss(volume, loss) === undefined ? 'the data' : 'an older snapshot';
+    return `"shoal volume restore ${volume.id} --from-aside --loss ${loss.id}" for ${what} on ${nodeNameOf(nodes, nodeId)} from before the ${loss.kind}`;
   });
 }
 

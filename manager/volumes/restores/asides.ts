@@ -1,7 +1,7 @@
 import type { PlannedRestore, RestorePlan, RestoreWish } from '#proto/api/restores.ts';
 import { isoTime } from '#proto/base/duration.ts';
 import { refused } from '#proto/base/errors.ts';
-import { openLossesOf } from '#proto/types/volumes/losses.ts';
+import { openLossesOf, snapshotMsOfLoss } from '#proto/types/volumes/losses.ts';
 import { formerAsOfMs } from '#proto/types/volumes/replacements.ts';
 import type { Volume, WriteLoss } from '#proto/types/volumes/volume.ts';
 import { timestamp } from '../../api/convert/time.ts';
@@ -21,13 +21,21 @@ export function planFromAside(view: StoreView, { Volumes = [], LossID, Alone }: 
     .flatMap((name) => (name !== named.id && view.volumes.get(name)) || [])
     .filter(({ losses }) => !Alone && losses?.some((loss) => loss.id === id));
   const rows = [named, ...others];
-  const times = new Map(rows.map((row) => [row.id, formerAsOfMs(findLoss(row, id))]));
+  const times = new Map(
+    rows.map((row) => [row.id, formerAsOfMs(findLoss(row, id), snapshotMsOfLoss(row, findLoss(row, id)))]),
+  );
+  const snapshots = rows.filter((row) => snapshotMsOfLoss(row, findLoss(row, id)) !== undefined);
+  const leftOut = groupOf(view, named).filter((row) => !times.has(row.id));
   return {
     Volumes: rows.map((row) => plannedOf(view, row, findLoss(row, id))),
     ...dueJobsAfter(view, times),
-    Warnings: groupOf(view, named).flatMap((row) =>
-      times.has(row.id) ? [] : `Volume ${row.id} shares a task with ${named.id}, and is left out.`,
-    ),
+    Warnings: [
+      ...snapshots.map(
+        (row) =>
+          `The old data of volume ${row.id} is from a snapshot. It lacks the later writes, and may be older than the present data.`,
+      ),
+      ...leftOut.map((row) => `Volume ${row.id} shares a task with ${named.id}, and is left out.`),
+    ],
   };
 }
 
@@ -50,7 +58,7 @@ function plannedOf(view: StoreView, volume: Volume, loss: WriteLoss): PlannedRes
     ...replacedOf(view, volume.id),
     AsidePath: requireFolderOfLoss(volume, loss).path,
     LossID: loss.id,
-    At: timestamp(loss.atMs),
+    At: timestamp(snapshotMsOfLoss(volume, loss) ?? loss.atMs),
     Origin: 'this volume',
     LoadsDump: false,
   };

@@ -10,9 +10,9 @@ import { newerInOtherLines } from '#proto/types/volumes/forks.ts';
 import { isOfCluster, writerName } from '#proto/types/volumes/lines.ts';
 import type { BackupOfVolume, BackupSet } from '#proto/types/volumes/moments.ts';
 import { volumesOf } from '#proto/types/volumes/moments.ts';
-import { formerAsOfMs } from '#proto/types/volumes/replacements.ts';
+import { formerAsOfMs, snapshotMsOf } from '#proto/types/volumes/replacements.ts';
 import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
-import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { AsideFolder, Volume } from '#proto/types/volumes/volume.ts';
 import { volumeBackupViews } from '../../api/convert/backup-replies.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
@@ -181,9 +181,7 @@ export function planUndo(view: StoreView, wish: RestoreWish): RestorePlan {
     rows.includes(row) ? [] : `Volume ${row.id} was not in the last restore, and stays as it is.`,
   );
   const Warnings = [...ofOthers, ...rows.flatMap(failedSinceWarningsOf)];
-  const times = new Map(
-    rows.map(({ id, data }) => [id, data?.replacement ? formerAsOfMs(data.replacement) : 0]),
-  );
+  const times = new Map(rows.map((row) => [row.id, formerMsOf(row)]));
   return { Volumes: rows.map((row) => formerDataOf(view, row)), ...dueJobsAfter(view, times), Warnings };
 }
 
@@ -198,12 +196,22 @@ function failedSinceWarningsOf(volume: Volume): string[] {
 }
 
 /** The files of a cancelled restore may have been set aside earlier with the same generation. */
-function formerDataOf(view: StoreView, { id, data, copies }: Volume): PlannedRestore {
-  const { former, atMs = 0 } = data?.replacement ?? {};
-  const aside = copies
+function formerFolderOf({ data, copies }: Volume): AsideFolder | undefined {
+  const { former } = data?.replacement ?? {};
+  return copies
     .flatMap(({ nodeId, asides }) => (nodeId === former?.nodeId ? asides : []))
     .filter(({ generation }) => generation === former?.generation)
     .sort((a, b) => b.sinceMs - a.sinceMs)[0];
+}
+
+function formerMsOf(volume: Volume): number {
+  const { former, atMs = 0 } = volume.data?.replacement ?? {};
+  return formerAsOfMs({ atMs }, snapshotMsOf(formerFolderOf(volume), former?.mark));
+}
+
+function formerDataOf(view: StoreView, volume: Volume): PlannedRestore {
+  const [{ id, data }, aside] = [volume, formerFolderOf(volume)];
+  const { former, atMs = 0 } = data?.replacement ?? {};
   if (aside === undefined)
     throw refused(
       `no node reports the replaced data of volume ${id}: see "shoal volume inspect ${id}", or restore a backup`,
@@ -212,7 +220,7 @@ function formerDataOf(view: StoreView, { id, data, copies }: Volume): PlannedRes
     ...replacedOf(view, id),
     AsidePath: aside.path,
     // After a failed restore, the files are from before the first attempt.
-    At: timestamp(Math.min(atMs, aside.sinceMs)),
+    At: timestamp(snapshotMsOf(aside, former?.mark) ?? Math.min(atMs, aside.sinceMs)),
     Origin: 'this volume',
     LoadsDump: false,
   };

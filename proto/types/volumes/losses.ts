@@ -1,4 +1,5 @@
 import type { NodeId } from '../ids.ts';
+import { snapshotMsOf } from './replacements.ts';
 import type { AsideFolder, Volume, WriteLoss } from './volume.ts';
 
 export const LOSSES_MAX = 8;
@@ -28,6 +29,11 @@ export function folderOfLoss(
     folders.find(({ lossId }) => lossId === loss.id) ??
     folders.find(({ nodeId, sinceMs }) => nodeId === loss.nodeId && sinceMs >= loss.atMs)
   );
+}
+
+/** Returns the time of a loss's folder if its node has returned with an older state of it, which lacks writes, too. */
+export function snapshotMsOfLoss(volume: Pick<Volume, 'copies'>, loss: WriteLoss): number | undefined {
+  return snapshotMsOf(folderOfLoss(volume, loss), loss.mark);
 }
 
 /** Returns why nothing of a volume with an unacknowledged loss is deleted, with the remedy. */

@@ -1,4 +1,5 @@
-import type { Replacement, Rewind } from './volume.ts';
+import { isOlder } from './copies.ts';
+import type { AsideFolder, Replacement, Rewind, WriteMark } from './volume.ts';
 
 /* Tells from the replacements of a volume's data which writes it still has. */
 
@@ -49,7 +50,15 @@ function hasWrites(rewinds: readonly Rewind[], { fromMs, untilMs }: Period): boo
   return true;
 }
 
+/** Returns the time of a folder that had gone back behind the volume's `last` mark when it was set aside; otherwise undefined. */
+export function snapshotMsOf(
+  aside: AsideFolder | undefined,
+  last: WriteMark | undefined,
+): number | undefined {
+  return isOlder(aside?.mark, last) ? aside?.mark?.atMs : undefined;
+}
+
 /** Returns the last instant of the data that a replacement has set aside. Its node does that later, and by another clock. */
-export function formerAsOfMs({ atMs }: Pick<Rewind, 'atMs'>): number {
-  return Math.max(0, atMs - 1);
+export function formerAsOfMs({ atMs }: Pick<Rewind, 'atMs'>, snapshotMs = atMs): number {
+  return Math.max(0, Math.min(snapshotMs, atMs - 1));
 }

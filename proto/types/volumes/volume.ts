@@ -151,7 +151,7 @@ export interface Replacement extends Rewind {
   /** The replacements before this one, the newest first. */
   readonly earlier?: readonly Rewind[];
   /** The folder that was set aside for it; absent for a new volume. */
-  readonly former?: { readonly nodeId: NodeId; readonly generation: number };
+  readonly former?: { readonly nodeId: NodeId; readonly generation: number; readonly mark?: WriteMark };
   /** The host name under which the restored data was written, if the backup tells it. */
   readonly hostname?: string;
   /** Services wait for the runs that the data lacks. Absent before release 0.7.0, so that an upgrade stops no service. */
@@ -169,6 +169,8 @@ export interface WriteLoss {
   readonly nodeName: string;
   /** The stamp of the replaced folder. */
   readonly stamp: VolumeStamp;
+  /** The last mark of that folder that the managers know. */
+  readonly mark?: WriteMark;
   /** The volumes that shared a task, including this one. */
   readonly group: readonly string[];
   /** When the data was replaced. */
@@ -233,6 +235,8 @@ export interface AsideFolder {
   readonly untilMs?: number;
   /** The folder was the data until this loss. */
   readonly lossId?: number;
+  /** The folder's own last mark, if a loss or a restore has replaced it. */
+  readonly mark?: WriteMark;
 }
 
 /** The fields that only some kinds of operations have. */

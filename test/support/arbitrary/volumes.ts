@@ -50,7 +50,7 @@ const replacement = object<types.Replacement>(
     hostname: text,
     holdsServices: flag,
     earlier: shortList(object<types.Rewind>(rewind, { isAutomatic: flag })),
-    former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, {}),
+    former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, { mark }),
   },
 );
 const losses = shortList(
@@ -65,7 +65,7 @@ const losses = shortList(
       atMs: count,
       fromMs: count,
     },
-    { untilMs: count, earlierCount: uint32, isAcknowledged: flag },
+    { untilMs: count, earlierCount: uint32, isAcknowledged: flag, mark },
   ),
 );
 const pendingLoad = object<types.PendingLoad>(
@@ -95,7 +95,7 @@ const folder = object<types.VolumeFolder>(
 const asides = shortList(
   object<types.AsideFolder>(
     { path: text, generation: count, sinceMs: count },
-    { untilMs: count, lossId: count },
+    { untilMs: count, lossId: count, mark },
   ),
 );
 const status = object<types.OperationStatus>(

@@ -1,6 +1,12 @@
 import { assert } from '#proto/base/assert.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { EARLIER_REWINDS_MAX, formerAsOfMs, rewindsOf } from '#proto/types/volumes/replacements.ts';
+import { snapshotMsOfLoss } from '#proto/types/volumes/losses.ts';
+import {
+  EARLIER_REWINDS_MAX,
+  formerAsOfMs,
+  rewindsOf,
+  snapshotMsOf,
+} from '#proto/types/volumes/replacements.ts';
 import { nextStepOf } from '#proto/types/volumes/steps.ts';
 import type {
   OperationBase,
@@ -11,7 +17,7 @@ import type {
 } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { groupOf } from './group.ts';
-import { lossesAfter } from './losses.ts';
+import { lastMarkOf, lossesAfter } from './losses.ts';
 import type { Operating, VolumeRow } from './operation.ts';
 import { replacesData, settingsOfVolume, succeeded, unfenced } from './operation.ts';
 
@@ -98,7 +104,11 @@ function replacementOf(
     (name) => (name !== volume.id && view.volumes.get(name)) || [],
   );
   if (data?.replacement && [volume, ...others].every(repeatsLoad)) return data.replacement;
-  const own = data?.nodeId && { nodeId: data.nodeId, generation: data.stamp.generation };
+  const own = data?.nodeId && {
+    nodeId: data.nodeId,
+    generation: data.stamp.generation,
+    ...lastMarkOf(volume),
+  };
   // Files whose dump was never loaded are nothing to go back to.
   const isSkipped = data?.pendingLoad !== undefined || retriesWith(volume, others);
   const former = isSkipped ? data?.replacement?.former : own;
@@ -112,11 +122,16 @@ function replacementOf(
   };
 }
 
-function asOfMsOf(view: StoreView, { data, operation: { standby, status, restoreFrom } }: Operating): number {
-  const loss =
-    restoreFrom && view.volumes.get(restoreFrom.volume)?.losses?.find(({ id }) => id === restoreFrom.lossId);
-  if (loss) return formerAsOfMs(loss);
-  if (restoreFrom?.asidePath !== undefined && data?.replacement) return formerAsOfMs(data.replacement);
+function asOfMsOf(view: StoreView, { data, copies, operation }: Operating): number {
+  const { nodeId, standby, status, restoreFrom } = operation;
+  const source = restoreFrom && view.volumes.get(restoreFrom.volume);
+  const loss = source?.losses?.find(({ id }) => id === restoreFrom?.lossId);
+  if (source && loss) return formerAsOfMs(loss, snapshotMsOfLoss(source, loss));
+  if (restoreFrom?.asidePath !== undefined && data?.replacement) {
+    const { asides } = copies.find((copy) => copy.nodeId === nodeId) ?? {};
+    const aside = asides?.find(({ path }) => path === restoreFrom.asidePath);
+    return formerAsOfMs(data.replacement, snapshotMsOf(aside, data.replacement.former?.mark));
+  }
   return standby?.atMs ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
 }
 

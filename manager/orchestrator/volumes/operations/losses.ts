@@ -5,6 +5,7 @@ import {
   LOSSES_MAX,
   mayHoldLoss,
   openLossesOf,
+  snapshotMsOfLoss,
   unacknowledgedText,
 } from '#proto/types/volumes/losses.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
@@ -24,7 +25,11 @@ type Losses = Pick<Volume, 'losses'>;
 export function lossesAfter(view: StoreView, volume: Operating, nowMs: number): Losses {
   const { restoreFrom } = volume.operation;
   if (restoreFrom?.lossId !== undefined && restoreFrom.volume === volume.id)
-    return acknowledged(volume, ({ id, earlierCount }) => id === restoreFrom.lossId && !earlierCount);
+    return acknowledged(
+      volume,
+      (loss) =>
+        loss.id === restoreFrom.lossId && !loss.earlierCount && snapshotMsOfLoss(volume, loss) === undefined,
+    );
   const loss = newLossOf(view, volume, nowMs);
   return loss ? { losses: bounded([...(volume.losses ?? []), loss]) } : {};
 }
@@ -40,8 +45,14 @@ function newLossOf(view: StoreView, volume: Operating, nowMs: number): WriteLoss
   return {
     ...{ id: sharedIdOf(volume, group) ?? id, kind, nodeId, nodeName: nodeNameOf(view.nodes, nodeId), stamp },
     ...{ group: group.map((each) => each.id), atMs: nowMs, fromMs: fromMsOf(volume) },
+    ...lastMarkOf(volume),
     ...(isSilent && { untilMs: nowMs }),
   };
+}
+
+/** Returns the field `mark` if the managers know a mark of the volume's present data. */
+export function lastMarkOf({ mark, data }: VolumeRow): Pick<Volume, 'mark'> {
+  return mark && isSameStamp(mark, data?.stamp) ? { mark } : {};
 }
 
 /** Volumes of one task with unequal policies are replaced one after the other, but their folders show one moment. */

@@ -119,3 +119,21 @@ for (const [event, data, actions] of [
     await lab.clock.advance(MINUTE_MS);
     t.deepEqual(lab.containerActions, [...actions]);
   });
+
+test('marks: a snapshot that a failover has replaced is set aside with its own mark', async (t) => {
+  await using lab = await new NodeLab().withData();
+  const { goBack } = await writeAfterSnapshot(lab);
+  goBack();
+  const loss = {
+    id: 7,
+    kind: 'failover',
+    nodeId: OTHER,
+    nodeName: 'former',
+    stamp: stampOf(1),
+    group: ['db'],
+    atMs: 2,
+    fromMs: 1,
+  } as const;
+  await lab.assign(volumeOf(dataOf(2, { nodeId: OTHER }), { losses: [loss], users: [] }));
+  t.like(lab.reported?.asides, [{ lossId: 7, mark: { generation: 1, count: 1 } }]);
+});

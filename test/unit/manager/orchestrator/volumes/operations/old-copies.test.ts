@@ -3,7 +3,10 @@ import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { coldStartUpdate } from '#manager/orchestrator/volumes/cold-start.ts';
 import { keepOlderData } from '#manager/orchestrator/volumes/operations/keep.ts';
 import { beginBackup, beginFailover, beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import { planReport } from '#manager/volumes/reports.ts';
+import { planFromAside } from '#manager/volumes/restores/asides.ts';
+import { itemOf } from '#manager/volumes/restores/plan.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
@@ -180,4 +183,64 @@ test('standby: a container outside services that writes to a stopped volume refr
   t.is(lab.volume('data').operation, undefined);
   lab.reportMark(6);
   t.is(lab.volume('data').operation?.kind, 'standby');
+});
+
+/** Node a sets its directory aside with this mark, after the data had reached the mark 9 and was replaced. */
+function setAsideWith(count: number, replace: (lab: Lab) => void, labels: LabelMap = AUTOMATIC): Lab {
+  const lab = new Lab(labels);
+  const mark = lab.markOf(count);
+  lab.reportMark(9);
+  replace(lab);
+  lab.nodeState('a', 'ready');
+  const { losses, data } = lab.volume('data');
+  const lossId = losses?.[0]?.id;
+  lab.reportOf('a', {
+    ...(data?.nodeId === 'a' && { folder: { stamp: data.stamp } }),
+    asides: [{ path: '/old', generation: 1, sinceMs: lab.nowMs, mark, ...(lossId && { lossId }) }],
+  });
+  return lab;
+}
+
+function failOverByItself(lab: Lab): void {
+  lab.lose('a');
+  lab.advance(2 * MINUTE_MS);
+}
+
+function switchBack(lab: Lab): void {
+  const items = planFromAside(lab.view, { Volumes: ['data'] }).Volumes.map(itemOf);
+  lab.request((view, context) => beginRestore(view, { items }, context));
+}
+
+test('snapshot: set aside after a failover, it does not pass for the data with the lost writes', (t) => {
+  const lab = setAsideWith(3, failOverByItself);
+  const causes = (): string[] =>
+    findProblems({ view: lab.view, nowMs: lab.nowMs }).flatMap(({ kind, cause }) =>
+      kind === 'writes-lost' ? cause : [],
+    );
+  t.regex(causes().join(), /Only a snapshot of 1970-01-01T00:00:03Z, without the later writes, is on a/);
+  const { Volumes, Warnings } = planFromAside(lab.view, { Volumes: ['data'] });
+  t.is(Date.parse(Volumes[0]?.At ?? ''), 3_000);
+  t.regex(Warnings.join(), /from a snapshot/);
+  switchBack(lab);
+  t.like(lab.volume('data').data?.replacement, { kind: 'restore', asOfMs: 3_000 });
+  t.is(causes().length, 1);
+});
+
+test('a directory with the last mark, or a later one, has the lost writes', (t) => {
+  for (const count of [9, 10]) {
+    const lab = setAsideWith(count, failOverByItself);
+    t.deepEqual(planFromAside(lab.view, { Volumes: ['data'] }).Warnings, []);
+    switchBack(lab);
+    t.like(lab.volume('data').losses, [{ isAcknowledged: true }]);
+  }
+});
+
+test('snapshot: the undo of a restore brings back data of its time', (t) => {
+  const restore = (lab: Lab, item: object = { backupId: 'b1' }): void =>
+    void lab.request((view, context) =>
+      beginRestore(view, { items: [{ volume: 'data', ...item }] }, context),
+    );
+  const lab = setAsideWith(3, restore, { ...AUTOMATIC, ...REPOSITORY });
+  restore(lab, { asidePath: '/old' });
+  t.is(lab.volume('data').data?.replacement?.asOfMs, 3_000);
 });
