@@ -20,7 +20,10 @@ export function volumeDifferences(
     const isLost = to !== undefined && isGone(after.nodes.get(to)) && !isGone(before.nodes.get(to));
     const isReplaced = dataAction(old, now) === 'failover';
     const reason =
-      obstacles.get(name) ?? ((isLost || isReplaced) && old ? recoveryText(before, old, nowMs) : undefined);
+      obstacles.get(name) ??
+      ((isLost || isReplaced) && old
+        ? recoveryText(before, old, nowMs, isReplaced ? 'failover' : undefined)
+        : undefined);
     const action = dataAction(old, now) ?? (isLost ? 'lose' : reason ? 'stay' : userAction(old, now));
     if (action === undefined) return [];
     const sizeBytes = sizeOf(old, from ?? to);

@@ -12,7 +12,7 @@ import { nodesWithFolder } from './adoption.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode, mountsOf, tasksByVolume } from './bindings.ts';
 import { rejoinedCopyOf } from './data.ts';
 import { hostFolderPinOf } from './host-folders.ts';
-import { waysOutOf } from './recovery.ts';
+import { waysWithoutNodeOf } from './recovery.ts';
 import { isUnusedAndRejected } from './unused.ts';
 import { blockingWriterOf } from './writers.ts';
 
@@ -140,7 +140,7 @@ export function whyUnreachable(view: StoreView, volume: Volume): string | undefi
   const state = nodes.get(nodeId)?.status.state;
   if (state === 'ready') return undefined;
   const name = nodeNameOf(nodes, nodeId);
-  const others = waysOutOf(view, volume);
+  const others = waysWithoutNodeOf(view, volume);
   if (state === undefined)
     return `volume ${id} is on node ${name}, which was removed. Possible changes: ${others}`;
   if (state !== 'down') return `volume ${id} is on ${name}, which has not reported yet`;

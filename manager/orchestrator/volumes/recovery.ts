@@ -59,9 +59,14 @@ export function recoveryOf(view: StoreView, volume: VolumeRow): Recovery | undef
   return recoveriesOf(view, volume)[0];
 }
 
-/** Returns a text such as `backup, 3 hours old`. */
-export function recoveryText(view: StoreView, volume: VolumeRow, nowMs: number): string {
-  const recovery = recoveryOf(view, volume);
+/** Returns a text such as `backup, 3 hours old`, about the newest copy or the one that `verb` takes. */
+export function recoveryText(
+  view: StoreView,
+  volume: VolumeRow,
+  nowMs: number,
+  verb?: Recovery['verb'],
+): string {
+  const recovery = recoveriesOf(view, volume).find((each) => each.verb === (verb ?? each.verb));
   return recovery ? `${recovery.what}, ${humanAge(recovery.atMs, nowMs).toLowerCase()} old` : 'no backup';
 }
 
@@ -81,6 +86,18 @@ export function waysOutOf(view: StoreView, volume: VolumeRow): string {
     return `run ${others}; its last backup is missing, but "shoal volume backups ${id}" lists any older ones`;
   // Managers that were restored from a backup do not know of the later ones.
   return `run ${others}; no backup of it is recorded, but "shoal volume backups ${id}" reads the repository`;
+}
+
+/**
+ * Returns the ways out for a node that is down, in a text that may be stored. Whether tasks that have outlived their daemon still
+ * serve depends on the time, so it leaves that case to the status.
+ */
+export function waysWithoutNodeOf(view: StoreView, volume: VolumeRow): string {
+  const { data, servedAtMs } = volume;
+  const status = data?.nodeId && view.nodes.get(data.nodeId)?.status;
+  return status?.state === 'down' && servedAtMs !== undefined && servedAtMs >= (status.sinceMs ?? 0)
+    ? 'see "shoal status" before you give up data: its tasks have outlived the daemon, and may still serve'
+    : waysOutOf(view, volume);
 }
 
 /** Returns the commands that go back to data that a returned node has set aside, oldest first. */

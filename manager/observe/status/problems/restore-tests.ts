@@ -19,7 +19,7 @@ export function withRestoreTests({ view }: ProblemContext, problems: readonly Pr
       subject: { type: 'stack', name: id, stack: id, project: projectOfName(view, 'stack', id) },
       summary: `stack ${id}: its ${error === undefined ? `restored copy was ${UNCHECKED}` : 'restore test has failed'}`,
       cause: error ?? UNCHECKED_REMEDY,
-      next: `shoal backup test ${id}`,
+      next: `shoal backup test ${id}${error === undefined ? ' --check COMMAND' : ''}`,
     };
   });
   return [...problems.filter((problem) => !isOfCopy(problem)), ...failures];

@@ -10,6 +10,7 @@ import { currentUpdateOf, isPaused } from '../../../orchestrator/service-state.t
 import { isBeingDeployed, servicesOfStack } from '../../../orchestrator/stacks.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { FAILURE_SHOWN_MS, type ProblemContext, serviceSubject } from './context.ts';
+import { hasDataTrouble } from './data-trouble.ts';
 import { taskText } from './slots.ts';
 
 /** Returns a problem for each stack whose last deployment has failed. It lasts until the stack is changed successfully. */
@@ -110,6 +111,7 @@ export function withDeployment(
     return problem;
   const isSoon = sinceMs >= last.createdAtMs && sinceMs <= last.endedAtMs + SOON_MS;
   if (!isSoon || !earlier.some(({ isGood }) => isGood)) return problem;
+  if (hasDataTrouble({ view, nowMs }, stack, last.endedAtMs)) return problem;
   const hint = `it began soon after deployment ${last.number}, which "shoal stack rollback ${stack}" undoes`;
   return { ...problem, cause: `${cause}; ${hint}`, deployment: last.number };
 }

@@ -5,7 +5,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { whyOutdated } from '../outdated.ts';
-import { waysOutOf } from '../recovery.ts';
+import { waysWithoutNodeOf } from '../recovery.ts';
 
 /* Says why a node cannot take part in an operation on a volume. */
 
@@ -34,7 +34,7 @@ export function whyUnreadable(view: StoreView, volume: Volume): string | undefin
   const { id, data } = volume;
   if (data?.nodeId === undefined || data.state === 'new') return `no task has used volume ${id} yet`;
   const loss = lossOf(view, data.nodeId);
-  if (loss !== undefined) return `${loss}: bring it back, or ${waysOutOf(view, volume)}`;
+  if (loss !== undefined) return `${loss}: bring it back, or ${waysWithoutNodeOf(view, volume)}`;
   const unconfirmed = `node ${nodeNameOf(view.nodes, data.nodeId)} has not confirmed the directory of volume ${id} yet: try again in a few seconds`;
   return data.state === 'found' ? unconfirmed : whyOutdated(view, volume);
 }

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { checkServiceLabels } from '#manager/control/service-labels.ts';
+import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { checkTestable } from '#manager/restore-tests/plan/requests.ts';
 import { DAY_MS, HOUR_MS } from '#proto/base/duration.ts';
 import { clusterRow } from '../leader/rows.ts';
@@ -41,6 +42,10 @@ test('restore test: without a check it does not pass, and is a problem', (t) => 
   t.like(cluster.until(), { error: undefined, hasCheck: false });
   t.is(cluster.row?.lastSuccess, undefined);
   t.deepEqual(cluster.problems, ['stack shop: its restored copy was started, not checked']);
+  t.is(
+    findProblems({ view: cluster.view, nowMs: cluster.nowMs })[0]?.next,
+    'shoal backup test shop --check COMMAND',
+  );
 });
 
 test('restore test: fails if the service crashes with the restored data', (t) => {

@@ -1,6 +1,8 @@
 import test from 'ava';
+import { hasDataTrouble } from '#manager/observe/status/problems/data-trouble.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { coldStartUpdate } from '#manager/orchestrator/volumes/cold-start.ts';
+import { volumeDifferences } from '#manager/orchestrator/volumes/difference.ts';
 import { keepOlderData } from '#manager/orchestrator/volumes/operations/keep.ts';
 import { beginBackup, beginFailover, beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
@@ -9,6 +11,7 @@ import { planFromAside } from '#manager/volumes/restores/asides.ts';
 import { itemOf } from '#manager/volumes/restores/plan.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import type { VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
@@ -243,4 +246,35 @@ test('snapshot: the undo of a restore brings back data of its time', (t) => {
   const lab = setAsideWith(3, restore, { ...AUTOMATIC, ...REPOSITORY });
   restore(lab, { asidePath: '/old' });
   t.is(lab.volume('data').data?.replacement?.asOfMs, 3_000);
+});
+
+test('data that is unusable, or was replaced since a deployment, clears that deployment of blame', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data'], AUTOMATIC, { labels: { [STACK_LABEL]: 'shop' } });
+  cluster.folder('data', 'a' as NodeId, { stamp: cluster.volume('data').data?.stamp as VolumeStamp });
+  cluster.advance(MINUTE_MS);
+  const deployedMs = cluster.nowMs;
+  t.false(hasDataTrouble(cluster, 'shop', deployedMs));
+  cluster.lose('a');
+  cluster.advance(2 * MINUTE_MS);
+  t.true(hasDataTrouble(cluster, 'shop', deployedMs - 1));
+  t.false(hasDataTrouble(cluster, 'other', deployedMs - 1));
+  const waiting = new OperatedCluster();
+  waiting.database(['data'], {}, { labels: { [STACK_LABEL]: 'shop' } });
+  waiting.lose('a');
+  t.true(hasDataTrouble(waiting, 'shop', waiting.nowMs));
+});
+
+test('the plan of a failover gives the age of the standby copy, even if a backup is newer', (t) => {
+  const [before, after] = [
+    new Lab({ ...AUTOMATIC, ...REPOSITORY }),
+    new Lab({ ...AUTOMATIC, ...REPOSITORY }),
+  ];
+  before.changeVolume('data', () => ({
+    lastBackup: { id: 'b1', atMs: before.nowMs, sizeBytes: 1, mark: before.markOf(8) },
+  }));
+  after.returnWith(3).request((view, context) => beginFailover(view, 'data', {}, context));
+  const [plan] = volumeDifferences(before.view, after.view, new Map(), before.nowMs);
+  t.is(plan?.Action, 'failover');
+  t.regex(plan?.Reason ?? '', /^standby copy on/);
 });

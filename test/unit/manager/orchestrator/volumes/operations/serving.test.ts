@@ -1,6 +1,8 @@
 import test from 'ava';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
+import { whyUnreadable } from '#manager/orchestrator/volumes/operations/nodes.ts';
 import { beginFailover, beginReset } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { whyUnreachable } from '#manager/orchestrator/volumes/pins.ts';
 import { planServing } from '#manager/volumes/serving.ts';
 import { stateOf } from '#manager/volumes/state.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -103,4 +105,16 @@ test('status: says that only the daemon is down, and advises to start it', (t) =
     ),
     [],
   );
+});
+
+test('neither the waiting task nor a refused backup advises to replace data that still serves', (t) => {
+  const lost = withoutDaemon();
+  lost.lose('a');
+  t.regex(whyUnreadable(lost.view, lost.volume('data')) ?? '', /shoal volume failover data/);
+  const cluster = served();
+  for (const why of [whyUnreachable, whyUnreadable]) {
+    const text = why(cluster.view, cluster.volume('data')) ?? '';
+    t.regex(text, /may still serve/);
+    t.notRegex(text, /shoal volume/);
+  }
 });
