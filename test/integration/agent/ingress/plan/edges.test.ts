@@ -103,11 +103,10 @@ test('reuse: POSTs share connections to a task only with reuse=all', async (t) =
   await using lab = new PlanLab();
   const tasks = [await lab.echoTask('a')];
   await lab.start([servedRoute('safe', tasks), servedRoute('all', tasks, { reuse: 'all' })]);
-  const ports = new Set<number>();
-  await waitFor('a connection is used again', async () => {
-    const { peerPort } = await lab.echo('https://all.test/', { method: 'POST', body: 'order' });
-    return ports.size === ports.add(peerPort).size;
-  });
+  const portOfPost = async () =>
+    (await lab.echo('https://all.test/', { method: 'POST', body: 'order' })).peerPort;
+  // An idle connection is used for under a second, and a long wait pauses longer than that between its attempts.
+  await waitFor('a connection is used again', async () => (await portOfPost()) === (await portOfPost()));
   t.like(await lab.echo('https://safe.test/', { method: 'POST' }), { headers: { connection: 'close' } });
 });
 
