@@ -106,7 +106,10 @@ test('reuse: POSTs share connections to a task only with reuse=all', async (t) =
   const portOfPost = async () =>
     (await lab.echo('https://all.test/', { method: 'POST', body: 'order' })).peerPort;
   // An idle connection is used for under a second, and a long wait pauses longer than that between its attempts.
-  await waitFor('a connection is used again', async () => (await portOfPost()) === (await portOfPost()));
+  await waitFor('a connection is used again', async () => {
+    const first = await portOfPost();
+    return first === (await portOfPost());
+  });
   t.like(await lab.echo('https://safe.test/', { method: 'POST' }), { headers: { connection: 'close' } });
 });
 
