@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { connect } from 'node:net';
+import { availableParallelism } from 'node:os';
 import { buffer, text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { constants, gunzipSync } from 'node:zlib';
@@ -103,12 +104,14 @@ test('reuse: POSTs share connections to a task only with reuse=all', async (t) =
   await using lab = new PlanLab();
   const tasks = [await lab.echoTask('a')];
   await lab.start([servedRoute('safe', tasks), servedRoute('all', tasks, { reuse: 'all' })]);
-  const portOfPost = async () =>
-    (await lab.echo('https://all.test/', { method: 'POST', body: 'order' })).peerPort;
-  // An idle connection is used for under a second, and a long wait pauses longer than that between its attempts.
+  const ports = new Set<number>();
+  // Each thread of HAProxy keeps its own idle connections, for less time than a long wait pauses between its attempts.
   await waitFor('a connection is used again', async () => {
-    const first = await portOfPost();
-    return first === (await portOfPost());
+    for (let sent = 0; sent <= 2 * availableParallelism(); sent++) {
+      const { peerPort } = await lab.echo('https://all.test/', { method: 'POST', body: 'order' });
+      if (ports.size === ports.add(peerPort).size) return true;
+    }
+    return false;
   });
   t.like(await lab.echo('https://safe.test/', { method: 'POST' }), { headers: { connection: 'close' } });
 });
