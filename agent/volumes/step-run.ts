@@ -105,6 +105,8 @@ export class StepRun implements AsyncDisposable {
         return await this.#copyData(signal);
       case 'take-over':
         return await this.#awaitTakeover(signal);
+      case 'replay':
+        return await this.#callRunner(this.#modules.disk.stagingPaths(this.#volume.id), signal);
       case 'load':
         await readableData(this.#volume, this.#operation, this.#modules.disk);
         return await this.#callRunner(this.#modules.disk.stagingPaths(this.#volume.id), signal);

@@ -9,7 +9,7 @@ import type {
   VolumeBackup,
 } from '../types/volumes/backup-state.ts';
 import type { StorageRun } from '../types/volumes/connections.ts';
-import type { WriteMark } from '../types/volumes/volume.ts';
+import type { VolumeStamp, WriteMark } from '../types/volumes/volume.ts';
 import {
   flag,
   list,
@@ -31,6 +31,11 @@ const series = messageConverter<BackupSeries, wire.BackupSeries>('series of back
   missing: optional(uint32),
   lost: optional(uint32),
   lostAtMs: optional(uint64),
+});
+
+export const stamp = messageConverter<VolumeStamp, wire.VolumeStamp>('stamp of a volume', {
+  uid: text,
+  generation: uint64,
 });
 
 export const mark = messageConverter<WriteMark, wire.WriteMark>('mark of a volume', {

@@ -10,9 +10,10 @@ import {
   withStoredStep,
 } from '../types/volumes/steps.ts';
 import type * as types from '../types/volumes/volume.ts';
-import { backup, line, mark } from './backup.ts';
+import { backup, line, mark, stamp } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
+import { databaseLog, logCopy, logReplay, logServer, logSource } from './database-log.ts';
 import { firstStart } from './first-start.ts';
 import type { Converter } from './shape.ts';
 import {
@@ -46,12 +47,8 @@ const step = word<StoredStep>('step of an operation', {
   stop: true,
   finish: true,
   upload: true,
+  replay: true,
   load: true,
-});
-
-const stamp = messageConverter<types.VolumeStamp, wire.VolumeStamp>('stamp of a volume', {
-  uid: text,
-  generation: uint64,
 });
 
 const standby = messageConverter<types.StandbyCopy, wire.StandbyCopy>('standby copy', {
@@ -62,6 +59,7 @@ const standby = messageConverter<types.StandbyCopy, wire.StandbyCopy>('standby c
   isFenced: optional(flag),
   mark: optional(mark),
   isAwaited: optional(flag),
+  chainId: optional(text),
   writers: optional(optionalList(id<ServiceId>())),
 });
 
@@ -180,6 +178,7 @@ const status = messageConverter<types.OperationStatus, wire.OperationStatus>('st
   pauseMs: optional(uint64),
   asOfMs: optional(uint64),
   isInterrupted: optional(flag),
+  isLogDamaged: optional(flag),
   mark: optional(mark),
   hostname: optional(text),
 });
@@ -220,6 +219,7 @@ const VOLUME_FIELDS = {
   mark: optional(mark),
   losses: optional(optionalList(loss)),
   standby: optional(standby),
+  log: optional(databaseLog),
 };
 const COPY_FIELDS = {
   folder: optional(folder),
@@ -243,6 +243,7 @@ const OPERATION_FIELDS = {
   sparesData: optional(flag),
   pausesWith: optional(optionalList(text)),
   standby: optional(standby),
+  replay: optional(logReplay),
 };
 
 const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volume', {
@@ -327,6 +328,7 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
 export const assignedVolume = messageConverter<assigned.AssignedVolume, wire.AssignedVolume>('volume', {
   ...VOLUME_FIELDS,
   settings: textMap,
+  logServer: optional(logServer),
   operation: optional(byKind<assigned.OperationImages, wire.AssignedOperation>(assignedOperation)),
 });
 
@@ -336,6 +338,8 @@ export const reportedVolume = messageConverter<assigned.ReportedVolume, wire.Rep
   status: optional(status),
   removed: optional(stamp),
   standbyMark: optional(mark),
+  logSource: optional(logSource),
+  logCopies: optional(optionalList(logCopy)),
 });
 
 export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire.RepositoryAccess>(

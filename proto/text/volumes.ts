@@ -32,6 +32,7 @@ const STEPS: Readonly<Record<StoredStep, string>> = {
   stop: 'stopping its tasks',
   finish: 'copying the last changes',
   upload: 'writing to the repository',
+  replay: "replaying the database's log",
   load: 'starting its task, and loading the dump',
 };
 

@@ -151,6 +151,7 @@ const backupSecret = rule<string>('a secret of the project, with `backup-reposit
 const VOLUME: SettingRules<typeof VOLUME_SETTINGS> = {
   follows: allowed,
   allowsOverlap: allowed,
+  database: allowed,
   // They run in a task that mounts the volume.
   backupCommand: allowed,
   restoreCommand: allowed,

@@ -81,6 +81,11 @@ export const VOLUME_SETTINGS = {
     fallback: 'false',
     help: 'The old and the new task of a start-first update may write to the volume at the same time.',
   },
+  database: {
+    label: 'shoal.volume.database',
+    type: types.oneOf('postgres'),
+    help: "Shoal follows this database's log. With a standby copy, a failover loses no transaction. With backups, a restore can return to any second.",
+  },
   backupCommand: {
     label: 'shoal.backup.command',
     type: types.plainText('a shell command, such as those in docs/guides/dumps.md'),

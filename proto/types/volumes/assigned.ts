@@ -1,5 +1,6 @@
 import type { LabelMap, RegistryAuth } from '../specs.ts';
 import type { Line } from './backup-state.ts';
+import type { LogCopy, LogServer, LogSource } from './database-log.ts';
 import type {
   OperationBase,
   OperationStatus,
@@ -14,10 +15,12 @@ import type {
 
 /** A volume as a node gets it, if the node has its data or a copy, or works on its operation. */
 export interface AssignedVolume
-  extends Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'mark' | 'standby' | 'losses'> {
+  extends Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'mark' | 'standby' | 'losses' | 'log'> {
   /** The volume's settings, with the swarm's as defaults. Read them with `volumeSettingsOf({ labels: settings })`. */
   readonly settings: LabelMap;
   readonly operation?: AssignedOperation;
+  /** For the follower's node, while the server has a task. */
+  readonly logServer?: LogServer;
 }
 
 export type AssignedOperation = OperationBase & OperationWork & OperationImages;
@@ -38,6 +41,9 @@ export interface ReportedVolume extends Omit<VolumeCopy, 'nodeId'> {
   readonly status?: OperationStatus;
   /** The mark of the node's standby copy. */
   readonly standbyMark?: WriteMark;
+  /** Only from the data's node, once it has read its stored term. */
+  readonly logSource?: LogSource;
+  readonly logCopies?: readonly LogCopy[];
   /** A user has removed the folder with this stamp on the node. Reported until the node's assignments no longer have it. */
   readonly removed?: VolumeStamp;
 }

@@ -68,18 +68,16 @@ export function overlapsOn(
   return users.some(({ serviceId, overlaps }) => overlaps && serviceId === task.serviceId);
 }
 
-/** Returns the nodes that have the volume's data or a copy, or work on its operation. */
+/** Returns the nodes that have the volume's data, a copy or a log, or work on its operation. */
 export function nodesOf({
   data,
   standby,
   operation,
   copies,
-}: Pick<Volume, 'data' | 'standby' | 'operation' | 'copies'>): NodeId[] {
-  return [
-    ...new Set(
-      [data, standby, operation, operation?.standby, ...copies].flatMap((each) => each?.nodeId ?? []),
-    ),
-  ];
+  log,
+}: Pick<Volume, 'data' | 'standby' | 'operation' | 'copies' | 'log'>): NodeId[] {
+  const all = [data, standby, operation, operation?.standby, ...copies, log?.chain, ...(log?.copies ?? [])];
+  return [...new Set(all.flatMap((each) => each?.nodeId ?? []))];
 }
 
 /** Whether an operation needs the volume's tasks stopped. */

@@ -1,12 +1,12 @@
 /* The steps of operations on volumes. The leader and the nodes both follow these tables. */
 
 /** The name of a step in the store, in reports and in the API. Its meaning depends on the operation. */
-export type StoredStep = 'copy' | 'stop' | 'finish' | 'upload' | 'load';
+export type StoredStep = 'copy' | 'stop' | 'finish' | 'upload' | 'replay' | 'load';
 
 interface StepRule {
   readonly stored: StoredStep;
   /** What the operation's node does; absent in a step of the leader. */
-  readonly work?: 'fetch' | 'read' | 'take-over' | 'load' | 'delete';
+  readonly work?: 'fetch' | 'read' | 'take-over' | 'replay' | 'load' | 'delete';
   /** No bound task starts. */
   readonly holdsTasks?: true;
   /** Afterwards the staging folder has all files of one moment, synced. */
@@ -41,6 +41,8 @@ const RULES = {
   replicate: { stored: 'upload', work: 'fetch', completesStaging: true, isFinal: true, ...USUAL },
   /** The node of the standby copy waits until the old tasks can no longer answer. */
   'outlast-lease': { stored: 'copy', work: 'take-over', ...USUAL },
+  /** The node applies a database's log to its files, which no task uses yet. */
+  replay: { stored: 'replay', work: 'replay', ...USUAL },
   /** The node fetches a backup while the tasks run. */
   download: { stored: 'copy', work: 'fetch', completesStaging: true, ...PATIENT },
   /** The node runs the restore command in the first task of the restored data. */
@@ -61,6 +63,7 @@ export const COURSES = {
   pausedBackup: ['prepare', 'pause', 'upload'],
   standby: ['copy', 'pause', 'replicate'],
   failover: ['outlast-lease', 'stop'],
+  replayedFailover: ['outlast-lease', 'replay', 'stop'],
   restore: ['download', 'stop'],
   /** Follows the commit of a restore. After an interruption, the restore begins again. */
   loadDump: ['load'],
@@ -76,10 +79,12 @@ interface Chooser {
   readonly pausesWith?: readonly string[];
   readonly sparesData?: boolean;
   readonly load?: object;
+  readonly replay?: object;
 }
 
-export function stepsOf({ kind, pausesWith, sparesData, load }: Chooser): readonly OperationStep[] {
+export function stepsOf({ kind, pausesWith, sparesData, load, replay }: Chooser): readonly OperationStep[] {
   if (load) return COURSES.loadDump;
+  if (kind === 'failover' && replay) return COURSES.replayedFailover;
   if (kind === 'backup' && pausesWith) return COURSES.pausedBackup;
   return kind === 'remove' && sparesData ? COURSES.removeCopies : COURSES[kind];
 }

@@ -2,6 +2,7 @@ import type { NodeId, ServiceId, TaskId } from '../ids.ts';
 import type { Stored } from '../objects.ts';
 import type { LabelMap } from '../specs.ts';
 import type { VolumeBackup } from './backup-state.ts';
+import type { DatabaseLog, LogReplay } from './database-log.ts';
 import type { FirstStart } from './first-start.ts';
 import type { VolumeStamp, WriteMark } from './stamp.ts';
 import type { COURSES, Course, StoredStep } from './steps.ts';
@@ -33,6 +34,7 @@ export interface Volume extends Stored {
   readonly lastPause?: LastPause;
   /** The last standby copy that is complete. */
   readonly standby?: StandbyCopy;
+  readonly log?: DatabaseLog;
   /** When the lease keeper of the data's node last reported that the tasks serve without their daemon. */
   readonly servedAtMs?: number;
   /** The last losses of writes, the oldest first. */
@@ -74,6 +76,8 @@ export interface StandbyCopy {
   readonly mark?: WriteMark;
   /** The managers may have gone back in time with the data, so no task starts until the copy's node has reported its mark. */
   readonly isAwaited?: boolean;
+  /** The chain of the database's log that continues the copy. */
+  readonly chainId?: string;
 }
 
 /** The last pause of the volume's tasks, for a standby copy or a backup. */
@@ -251,6 +255,7 @@ export interface OperationDetails {
   readonly pausesWith: readonly string[];
   /** The copy that is being made, or that a failover takes. */
   readonly standby: StandbyCopy;
+  readonly replay: LogReplay;
 }
 
 type Detail = keyof OperationDetails;
@@ -272,6 +277,7 @@ export type OperationWork =
   | Work<'backup', 'pausedBackup', 'pausesWith'>
   | Work<'standby', 'standby', 'pausesWith' | 'standby', 'bytesPerSecondMax'>
   | Work<'failover', 'failover', 'standby'>
+  | Work<'failover', 'replayedFailover', 'standby' | 'replay'>
   | Work<'restore', 'restore', 'restoreFrom'>
   | Work<'restore', 'loadDump', 'restoreFrom' | 'load'>
   | Work<'reset', 'reset'>
@@ -343,6 +349,8 @@ export interface OperationStatus {
   readonly mark?: WriteMark;
   /** The step `load` has found that an earlier task or daemon ended before the restore command did. */
   readonly isInterrupted?: boolean;
+  /** With `error`: the step `replay` has found a gap or damage in the log, and has changed nothing. */
+  readonly isLogDamaged?: boolean;
   /** See `BackupSubject.hostname`. */
   readonly hostname?: string;
 }

@@ -10,6 +10,7 @@ import type { Course } from '#proto/types/volumes/steps.ts';
 import { COURSES } from '#proto/types/volumes/steps.ts';
 import type * as types from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
+import { anyDatabaseLog, anyLogCopy, anyLogReplay, anyLogServer, anyLogSource } from './database-log.ts';
 import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uint32 } from './specs.ts';
 
 /* Random volumes: as they are stored, as nodes get them, and as nodes report them. */
@@ -100,11 +101,27 @@ const asides = shortList(
 );
 const status = object<types.OperationStatus>(
   { operationId: count, step, isDone: flag, copiedBytes: count, totalBytes: count },
-  { error: text, backup, pauseMs: count, asOfMs: count, isInterrupted: flag, mark, hostname: text },
+  {
+    error: text,
+    backup,
+    pauseMs: count,
+    asOfMs: count,
+    isInterrupted: flag,
+    isLogDamaged: flag,
+    mark,
+    hostname: text,
+  },
 );
 const standby = object<types.StandbyCopy>(
   { id: count, nodeId, atMs: count },
-  { pauseMs: count, isFenced: flag, mark, isAwaited: flag, writers: shortList(anyId<'service'>()) },
+  {
+    pauseMs: count,
+    isFenced: flag,
+    mark,
+    isAwaited: flag,
+    chainId: text,
+    writers: shortList(anyId<'service'>()),
+  },
 );
 const base = object<types.OperationBase>(
   { id: count, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count },
@@ -124,6 +141,7 @@ const work = fc.oneof(
   workOf('backup', { pausesWith }, 'pausedBackup'),
   workOf('standby', { pausesWith, standby }),
   workOf('failover', { standby }),
+  workOf('failover', { standby, replay: anyLogReplay }, 'replayedFailover'),
   workOf('restore', { restoreFrom }),
   workOf('restore', { restoreFrom, load }, 'loadDump'),
   workOf('reset'),
@@ -170,6 +188,7 @@ export const anyVolume = object<types.Volume>(
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
     standby,
     losses,
+    log: anyDatabaseLog,
     servedAtMs: count,
     wasRemoved: flag,
     createdBy: text,
@@ -192,12 +211,22 @@ export const anyAssignedVolume = object<assigned.AssignedVolume>(
     operation: operationWith(fc.record({ images })),
     losses,
     standby,
+    log: anyDatabaseLog,
+    logServer: anyLogServer,
   },
 );
 
 export const anyReportedVolume = object<assigned.ReportedVolume>(
   { name: text, asides },
-  { folder, status, removed: stamp, standbyMark: mark, hasStandby: flag },
+  {
+    folder,
+    status,
+    removed: stamp,
+    standbyMark: mark,
+    logSource: anyLogSource,
+    logCopies: shortList(anyLogCopy),
+    hasStandby: flag,
+  },
 );
 
 export const anyManagersBackup = object<ManagersBackup>(

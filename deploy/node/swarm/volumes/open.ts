@@ -88,6 +88,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     pause: leases.confirming(pauses.finish),
     replicate: transfer.standby,
     'outlast-lease': leases.waitOut,
+    replay: () => Promise.reject(new Error('this node cannot replay a log')),
     download: withAsides(download, { ...backups, disk }),
     load: loads.run,
   };

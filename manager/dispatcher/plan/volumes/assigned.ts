@@ -7,6 +7,7 @@ import type { OperationBase, OperationWork, Volume, VolumeOperation } from '#pro
 import { boundTasksOf, boundVolumesOf, isOnNode } from '../../../orchestrator/volumes/bindings.ts';
 import { settingLabelsOf } from '../../../orchestrator/volumes/operations/operation.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { assignedLogOf } from './database-log.ts';
 
 /*
  * A node gets the volumes of which it has the data or a copy, on whose operation it works, or to which one of its tasks is
@@ -40,6 +41,7 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
     ...(mark && { mark }),
     ...(standby && { standby }),
     ...(losses && { losses }),
+    ...assignedLogOf(volume, nodeId),
     settings: settingLabelsOf(view, volume),
     ...(operation && {
       operation: {

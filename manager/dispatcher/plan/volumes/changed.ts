@@ -40,12 +40,14 @@ function rowChanges({ id, row, previous }: RowEvent<'volume'>, view: StoreView):
   const isUrgent =
     Boolean(row?.operation ?? previous?.operation) ||
     !sameValue(previous?.data, row?.data) ||
+    !sameValue(previous?.log?.claim, row?.log?.claim) ||
     Boolean(previous?.standby?.isAwaited);
   const nodes = [previous, row].flatMap((volume) => (volume ? receiversOf(view, volume) : []));
   return [...new Set(nodes)].map((nodeId) => ({ nodeId, id, isUrgent }));
 }
 
-function sentFields({ users, labels, sharedLabels, data, mark, standby, losses, operation }: Volume): object {
+function sentFields(volume: Volume): object {
+  const { users, labels, sharedLabels, data, mark, standby, losses, log, operation } = volume;
   return {
     users,
     labels,
@@ -54,6 +56,7 @@ function sentFields({ users, labels, sharedLabels, data, mark, standby, losses, 
     mark,
     standby,
     losses,
+    log,
     operation: operation && withoutProgress(operation),
   };
 }

@@ -51,6 +51,7 @@ export function simulatedRunners(
     upload: steps.upload,
     replicate: steps.pull,
     'outlast-lease': leases.waitOut,
+    replay: () => Promise.reject(new Error('this node cannot replay a log')),
     download: steps.download,
     // No simulated volume has a restore command.
     load: async () => ({}),

@@ -1,0 +1,101 @@
+import type * as wire from '../gen/shoal.ts';
+import type { NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
+import type * as types from '../types/volumes/database-log.ts';
+import { stamp } from './backup.ts';
+import { flag, id, list, messageConverter, optional, since, text, uint32, uint64, word } from './shape.ts';
+
+const NEED = { release: '0.7.0', what: 'the log of a database' } as const;
+const SOURCE_CAUSES = { stalled: true, 'new-task': true, obstacle: true };
+
+const chain = messageConverter<types.LogChain, wire.LogChain>('chain of a log', {
+  id: text,
+  nodeId: id<NodeId>(),
+  stamp,
+  sinceMs: uint64,
+  isClosed: optional(flag),
+  isDamaged: optional(flag),
+});
+
+const claim = messageConverter<types.LogClaim, wire.LogClaim>('claim of a log', {
+  state: word<types.ClaimState>('state of a claim', { async: true, joining: true, sync: true }),
+  term: uint64,
+  sinceMs: uint64,
+  taskId: optional(id<TaskId>()),
+  cause: optional(
+    word<types.LeaveCause>('end of a claim', {
+      ...SOURCE_CAUSES,
+      absence: true,
+      chain: true,
+      managers: true,
+    }),
+  ),
+  completeUntilMs: optional(uint64),
+});
+
+const setup = messageConverter<types.LogSetup, wire.LogSetup>('setup of a log', {
+  chainId: text,
+  port: uint32,
+  password: text,
+  dataPath: text,
+});
+
+const leave = messageConverter<NonNullable<types.LogSource['leave']>, wire.LogLeave>('end of a claim', {
+  term: uint64,
+  cause: word<types.SourceLeaveCause>('end of a claim', SOURCE_CAUSES),
+});
+
+export const logSource = messageConverter<types.LogSource, wire.LogSource>('source of a log', {
+  term: uint64,
+  confirmedTerm: optional(uint64),
+  leave: optional(leave),
+  setup: optional(setup),
+  followedTaskId: optional(id<TaskId>()),
+  isBroken: optional(flag),
+  obstacle: optional(text),
+  outgrownCopyId: optional(uint64),
+  isClean: optional(flag),
+});
+
+const COPY_FIELDS = {
+  chainId: text,
+  isBroken: optional(flag),
+  error: optional(text),
+};
+
+export const logCopy = messageConverter<types.LogCopy, wire.LogCopy>('copy of a log', COPY_FIELDS);
+
+const copyOfNode = messageConverter<types.DatabaseLog['copies'][number], wire.LogCopyOfNode>(
+  'copy of a log',
+  {
+    ...COPY_FIELDS,
+    nodeId: id<NodeId>(),
+  },
+);
+
+export const databaseLog = since(
+  NEED,
+  messageConverter<types.DatabaseLog, wire.DatabaseLog>('log of a database', {
+    kind: word<types.DatabaseKind>('database', { postgres: true }),
+    serviceId: id<ServiceId>(),
+    chain: optional(chain),
+    claim,
+    source: optional(logSource),
+    copies: list(copyOfNode),
+  }),
+);
+
+export const logServer = messageConverter<types.LogServer, wire.LogServer>('server of a log', {
+  taskId: id<TaskId>(),
+  networkId: id<NetworkId>(),
+  address: text,
+});
+
+export const logReplay = since(
+  NEED,
+  messageConverter<types.LogReplay, wire.LogReplay>('replay of a log', {
+    volume: text,
+    chainId: text,
+    isComplete: optional(flag),
+    mayHurry: optional(flag),
+  }),
+);

@@ -1,0 +1,150 @@
+import type { NetworkId, NodeId, ServiceId, TaskId } from '../ids.ts';
+import type { VolumeStamp } from './stamp.ts';
+
+/* The transaction log of a database, which a follower receives. docs/design/database-log.md has the protocol. */
+
+export type DatabaseKind = 'postgres';
+
+/** Present in a volume's row from its label `shoal.volume.database` on, until the nodes have removed what they added for it. */
+export interface DatabaseLog {
+  readonly kind: DatabaseKind;
+  /** The service whose task is the database server. */
+  readonly serviceId: ServiceId;
+  /** Read it with `chainOf`. Without a chain, the data's node takes its additions out of the database. */
+  readonly chain?: LogChain;
+  readonly claim: LogClaim;
+  /** The last report of the data's node. */
+  readonly source?: LogSource;
+  /** The last reports of all nodes that have a directory with the log of a chain; sorted by node. */
+  readonly copies: readonly (LogCopy & { readonly nodeId: NodeId })[];
+}
+
+/** One unbroken log in one directory. A replay never crosses chains. */
+export interface LogChain {
+  /** Lowercase letters and digits. It names the directory, the slot and the follower's connection. */
+  readonly id: string;
+  /** The follower's node: that of the standby copy, or else that of the data. */
+  readonly nodeId: NodeId;
+  /** The data whose log it is. A move changes the stamp, and any other new generation ends the chain. */
+  readonly stamp: VolumeStamp;
+  readonly sinceMs: number;
+  /** A failover has reached its step `replay`, so the follower never receives anything again. */
+  readonly isClosed?: boolean;
+  /** A replay has found a gap or damage. */
+  readonly isDamaged?: boolean;
+}
+
+/**
+ * - async: commits need not wait for the follower.
+ * - joining: the data's node makes them wait.
+ * - sync: the follower has every confirmed commit, and the standby copy belongs to the chain.
+ */
+export type ClaimState = 'async' | 'joining' | 'sync';
+
+/** Commits wait before the row says `sync`, and until it says `async`. */
+export interface LogClaim {
+  readonly state: ClaimState;
+  /** Grows whenever commits begin or cease to wait, also across chains and restores of the managers. */
+  readonly term: number;
+  /** When the state began. */
+  readonly sinceMs: number;
+  /** Present unless `async`: the one task that the claim is about. No other task of the server starts until `async`. */
+  readonly taskId?: TaskId;
+  /** Only in `async`: why the last claim has ended. */
+  readonly cause?: LeaveCause;
+  /** Only in `async`: the follower of the present chain has all commits from before this time. */
+  readonly completeUntilMs?: number;
+}
+
+/**
+ * Why the data's node asks for `async`.
+ * - stalled: the follower is behind, and has not advanced for some seconds.
+ * - new-task: another task of the server waits for its start.
+ * - obstacle: see `LogSource.obstacle` and `LogSource.isBroken`.
+ */
+export type SourceLeaveCause = 'stalled' | 'new-task' | 'obstacle';
+
+/**
+ * - absence: one of the two nodes has announced its absence.
+ * - chain: the chain ends.
+ * - managers: the managers have gone back in time.
+ */
+export type LeaveCause = SourceLeaveCause | 'absence' | 'chain' | 'managers';
+
+/** What the data's node reports of the database server. It has no counter that changes with each commit. */
+export interface LogSource {
+  /** The highest term that the node has stored on its disk, and applied. 0 before the first. */
+  readonly term: number;
+  /** The term in which the node has seen that commits wait, and that the follower has all earlier ones. */
+  readonly confirmedTerm?: number;
+  /** Asks for `async`. It counts only while the row has this term. */
+  readonly leave?: { readonly term: number; readonly cause: SourceLeaveCause };
+  /** Present once the database keeps its log for the follower of a chain, and admits it. */
+  readonly setup?: LogSetup;
+  /** The task of the server that runs, has the setup, and whose follower is connected and keeps up. */
+  readonly followedTaskId?: TaskId;
+  /** The chain of `setup` cannot continue: its slot is gone, or the database is another one. */
+  readonly isBroken?: boolean;
+  /** Why the log cannot be followed, or commits cannot be made to wait, with the remedy. */
+  readonly obstacle?: string;
+  /** The id of a standby copy that should be renewed, because much log or a change of settings has followed it. */
+  readonly outgrownCopyId?: number;
+  /** The database has no slot, role or setting of Shoal. */
+  readonly isClean?: boolean;
+}
+
+/** How a follower connects, and what a replay must know of the server. */
+export interface LogSetup {
+  readonly chainId: string;
+  readonly port: number;
+  /** Chosen by the data's node for this chain. Only the follower's node gets it, and no API shows it. */
+  readonly password: string;
+  /** The server's data directory, as its container sees it. */
+  readonly dataPath: string;
+}
+
+/** What a node reports of its directory with the log of one chain. */
+export interface LogCopy {
+  readonly chainId: string;
+  /** The directory has a gap, or is gone, so the chain cannot continue. */
+  readonly isBroken?: boolean;
+  /** Why the follower keeps failing, with the remedy. */
+  readonly error?: string;
+}
+
+/** Where the follower finds the server's task. */
+export interface LogServer {
+  readonly taskId: TaskId;
+  readonly networkId: NetworkId;
+  /** Without a prefix length. */
+  readonly address: string;
+}
+
+/** Asks an operation to apply the log of a chain to the files, before they become the data. */
+export interface LogReplay {
+  /** The volume with the label. The others of the operation are mounted beside it, and do no work of their own. */
+  readonly volume: string;
+  readonly chainId: string;
+  /** The claim was `sync` when the failover began. It stays so while the failover lasts. */
+  readonly isComplete?: boolean;
+  /** Only the server writes to the volumes. So the wait for the lease may end once the follower has lost the server, too. */
+  readonly mayHurry?: boolean;
+}
+
+interface Logged {
+  readonly data?: { readonly stamp: VolumeStamp };
+  readonly log?: Pick<DatabaseLog, 'chain' | 'source'>;
+}
+
+/** Returns the chain of a volume's present data. */
+export function chainOf({ data, log }: Logged): LogChain | undefined {
+  const { uid, generation } = log?.chain?.stamp ?? {};
+  return data && data.stamp.uid === uid && data.stamp.generation === generation ? log?.chain : undefined;
+}
+
+/** Returns the setup of the present chain, if that can continue. A copy or backup that begins now belongs to this chain. */
+export function setupOf(volume: Logged): LogSetup | undefined {
+  const [chain, source] = [chainOf(volume), volume.log?.source];
+  const isOpen = chain !== undefined && !chain.isClosed && !source?.isBroken;
+  return isOpen && source?.setup?.chainId === chain.id ? source.setup : undefined;
+}

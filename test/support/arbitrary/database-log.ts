@@ -1,0 +1,57 @@
+import type * as types from '#proto/types/volumes/database-log.ts';
+import type { VolumeStamp } from '#proto/types/volumes/stamp.ts';
+import fc from '#test/support/fast-check.ts';
+import { anyId, count, flag, object, shortList, text, uint32 } from './specs.ts';
+
+const nodeId = anyId<'node'>();
+const taskId = anyId<'task'>();
+const sourceCause = fc.constantFrom('stalled', 'new-task', 'obstacle');
+
+const chain = object<types.LogChain>(
+  { id: text, nodeId, stamp: object<VolumeStamp>({ uid: text, generation: count }, {}), sinceMs: count },
+  { isClosed: flag, isDamaged: flag },
+);
+const claim = object<types.LogClaim>(
+  { state: fc.constantFrom('async', 'joining', 'sync'), term: count, sinceMs: count },
+  {
+    taskId,
+    cause: fc.oneof(sourceCause, fc.constantFrom('absence', 'chain', 'managers')),
+    completeUntilMs: count,
+  },
+);
+
+export const anyLogSource = object<types.LogSource>(
+  { term: count },
+  {
+    confirmedTerm: count,
+    leave: fc.record({ term: count, cause: sourceCause }, { noNullPrototype: true }),
+    setup: object<types.LogSetup>({ chainId: text, port: uint32, password: text, dataPath: text }, {}),
+    followedTaskId: taskId,
+    isBroken: flag,
+    obstacle: text,
+    outgrownCopyId: count,
+    isClean: flag,
+  },
+);
+
+export const anyLogCopy = object<types.LogCopy>({ chainId: text }, { isBroken: flag, error: text });
+
+export const anyDatabaseLog = object<types.DatabaseLog>(
+  {
+    kind: fc.constant('postgres'),
+    serviceId: anyId<'service'>(),
+    claim,
+    copies: shortList(fc.tuple(anyLogCopy, nodeId).map(([copy, id]) => ({ ...copy, nodeId: id }))),
+  },
+  { chain, source: anyLogSource },
+);
+
+export const anyLogServer = object<types.LogServer>(
+  { taskId, networkId: anyId<'network'>(), address: text },
+  {},
+);
+
+export const anyLogReplay = object<types.LogReplay>(
+  { volume: text, chainId: text },
+  { isComplete: flag, mayHurry: flag },
+);
