@@ -24,6 +24,7 @@ const claim = messageConverter<types.LogClaim, wire.LogClaim>('claim of a log', 
   cause: optional(
     word<types.LeaveCause>('end of a claim', {
       ...SOURCE_CAUSES,
+      ended: true,
       absence: true,
       chain: true,
       managers: true,
@@ -37,6 +38,7 @@ const setup = messageConverter<types.LogSetup, wire.LogSetup>('setup of a log', 
   port: uint32,
   password: text,
   dataPath: text,
+  volumes: list(text),
 });
 
 const leave = messageConverter<NonNullable<types.LogSource['leave']>, wire.LogLeave>('end of a claim', {

@@ -23,6 +23,8 @@ shifted:
   - volume.data.replacement.earlier.asOfMs
   - volume.data.replacement.earlier.atMs
   - volume.firstStart.sinceMs
+  - volume.log.claim.completeUntilMs
+  - volume.log.claim.sinceMs
   - volume.losses.atMs
   - volume.losses.fromMs
   - volume.operation.progressAtMs
@@ -125,5 +127,6 @@ records, and delays that may come early or late once:
   - service.schedule.runs.endedAtMs
   - service.updatedAtMs
   - volume.createdAtMs
+  - volume.log.chain.sinceMs
   - volume.losses.untilMs
   - volume.updatedAtMs

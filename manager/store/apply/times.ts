@@ -1,6 +1,7 @@
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { DnsName } from '#proto/types/dns.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
+import type { DatabaseLog } from '#proto/types/volumes/database-log.ts';
 import type { FirstStart } from '#proto/types/volumes/first-start.ts';
 import type { Replacement, Rewind, Volume, VolumeOperation, WriteLoss } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
@@ -109,11 +110,18 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
     outcomes,
     ...copy,
     ...(volume.servedAtMs !== undefined && { servedAtMs: shift(volume.servedAtMs) }),
+    ...(volume.log && { log: shiftedLog(volume.log, shift) }),
     ...(firstStart && { firstStart: shiftedStart(firstStart, shift) }),
     ...(losses && { losses: losses.map((loss) => shiftedLoss(loss, shift)) }),
     ...(data?.replacement && { data: { ...data, replacement: shiftedReplacement(data.replacement, shift) } }),
     ...(operation && { operation: shiftedOperation(operation, shift) }),
   };
+}
+
+function shiftedLog(log: DatabaseLog, shift: Shift): DatabaseLog {
+  const { sinceMs, completeUntilMs } = log.claim;
+  const complete = completeUntilMs !== undefined && { completeUntilMs: shift(completeUntilMs) };
+  return { ...log, claim: { ...log.claim, sinceMs: shift(sinceMs), ...complete } };
 }
 
 /** These times are compared with those of tasks. */

@@ -28,7 +28,7 @@ export interface LogChain {
   /** The data whose log it is. A move changes the stamp, and any other new generation ends the chain. */
   readonly stamp: VolumeStamp;
   readonly sinceMs: number;
-  /** A failover has reached its step `replay`, so the follower never receives anything again. */
+  /** The follower never receives anything again: a failover has reached `replay`, or the managers have gone back in time. */
   readonly isClosed?: boolean;
   /** A replay has found a gap or damage. */
   readonly isDamaged?: boolean;
@@ -52,7 +52,7 @@ export interface LogClaim {
   readonly taskId?: TaskId;
   /** Only in `async`: why the last claim has ended. */
   readonly cause?: LeaveCause;
-  /** Only in `async`: the follower of the present chain has all commits from before this time. */
+  /** When `sync` last ended. The follower of the present chain has all commits from before this time. */
   readonly completeUntilMs?: number;
 }
 
@@ -65,11 +65,12 @@ export interface LogClaim {
 export type SourceLeaveCause = 'stalled' | 'new-task' | 'obstacle';
 
 /**
+ * - ended: the task of the claim has ended.
  * - absence: one of the two nodes has announced its absence.
  * - chain: the chain ends.
  * - managers: the managers have gone back in time.
  */
-export type LeaveCause = SourceLeaveCause | 'absence' | 'chain' | 'managers';
+export type LeaveCause = SourceLeaveCause | 'ended' | 'absence' | 'chain' | 'managers';
 
 /** What the data's node reports of the database server. It has no counter that changes with each commit. */
 export interface LogSource {
@@ -77,7 +78,10 @@ export interface LogSource {
   readonly term: number;
   /** The term in which the node has seen that commits wait, and that the follower has all earlier ones. */
   readonly confirmedTerm?: number;
-  /** Asks for `async`. It counts only while the row has this term. */
+  /**
+   * Asks for `async`. It counts only while the row has this term. The node asks only after a synced write to its data root:
+   * a task that fails with its disk must not end the claim, which the failover needs.
+   */
   readonly leave?: { readonly term: number; readonly cause: SourceLeaveCause };
   /** Present once the database keeps its log for the follower of a chain, and admits it. */
   readonly setup?: LogSetup;
@@ -101,6 +105,11 @@ export interface LogSetup {
   readonly password: string;
   /** The server's data directory, as its container sees it. */
   readonly dataPath: string;
+  /**
+   * The volumes that hold the database: its data directory, its log and its tablespaces. A failover records no loss for these.
+   * It is an obstacle if the volume with the label lacks the data directory, or if a part lies outside the task's named volumes.
+   */
+  readonly volumes: readonly string[];
 }
 
 /** What a node reports of its directory with the log of one chain. */

@@ -15,7 +15,7 @@ const claim = object<types.LogClaim>(
   { state: fc.constantFrom('async', 'joining', 'sync'), term: count, sinceMs: count },
   {
     taskId,
-    cause: fc.oneof(sourceCause, fc.constantFrom('absence', 'chain', 'managers')),
+    cause: fc.oneof(sourceCause, fc.constantFrom('ended', 'absence', 'chain', 'managers')),
     completeUntilMs: count,
   },
 );
@@ -25,7 +25,10 @@ export const anyLogSource = object<types.LogSource>(
   {
     confirmedTerm: count,
     leave: fc.record({ term: count, cause: sourceCause }, { noNullPrototype: true }),
-    setup: object<types.LogSetup>({ chainId: text, port: uint32, password: text, dataPath: text }, {}),
+    setup: object<types.LogSetup>(
+      { chainId: text, port: uint32, password: text, dataPath: text, volumes: shortList(text) },
+      {},
+    ),
     followedTaskId: taskId,
     isBroken: flag,
     obstacle: text,
