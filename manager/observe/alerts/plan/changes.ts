@@ -23,6 +23,8 @@ const OPEN_MAX: Readonly<Record<ProblemLevel, number>> = { warning: 250, error: 
 const ENDED_MAX = 500;
 const ENDED_KEPT_MS = 7 * 24 * 3_600_000;
 const CHANGES_MAX = 100;
+/** Figures in a summary may change at each check. This bounds the writes that they cause. */
+const REWRITE_AFTER_MS = 30_000;
 /** Beyond `ofAny`, an alert gets only the first effect of each further project. */
 const EFFECTS_MAX = { ofAny: 20, inAll: 60 };
 const SUMMARY_CHARS_MAX = 200;
@@ -63,7 +65,7 @@ function changedRows(context: AlertContext): Row[] {
     if (hasPassed(alert, stored.get(alert.problemKey) ?? [], sightings)) return { ...row, endedAtMs: nowMs };
     const problem = byKey.get(alert.problemKey);
     if (problem === undefined) return [];
-    const next = completed(isWorse(problem, alert) ? { ...row, ...contentOf(problem) } : row);
+    const next = completed(isOutdated(alert, problem, nowMs) ? { ...row, ...contentOf(problem) } : row);
     return next === row ? [] : next;
   });
   return [...begun, ...changed];
@@ -79,8 +81,17 @@ function newRow(problem: Problem, earlier: readonly Alert[], nowMs: number): Row
   };
 }
 
-/** Other changes of a problem, such as of the figures in its summary, are not written. */
-function isWorse({ level, kind }: Problem, alert: Alert): boolean {
+/** Whether an alert takes the present words of its problem. It never becomes milder, so its receivers also get its end. */
+function isOutdated(alert: Alert, problem: Problem, nowMs: number): boolean {
+  if (isWorse(problem, alert)) return true;
+  if (isWorse(alert, problem) || Math.abs(nowMs - alert.updatedAtMs) < REWRITE_AFTER_MS) return false;
+  const { summary, cause, next } = contentOf(problem);
+  return summary !== alert.summary || cause !== alert.cause || next !== alert.next;
+}
+
+type Severity = Pick<Problem, 'level' | 'kind'>;
+
+function isWorse({ level, kind }: Severity, alert: Severity): boolean {
   if (level !== alert.level) return level === 'error';
   return kind === 'node-down' && alert.kind !== kind;
 }

@@ -161,3 +161,19 @@ test('alerts: their number, age and texts are bounded, and warnings leave room f
   watch.pass(5);
   t.is(watch.alerts.length, 0);
 });
+
+test('an open alert takes the present cause at most every 30 seconds, and never becomes milder', (t) => {
+  const watch = new Watch();
+  const causes = new Set<string | undefined>();
+  for (let restarts = 0; restarts < 18; restarts++) {
+    watch.more = [problem('a', { cause: `${restarts} restarts` })];
+    watch.pass(5);
+    if (watch.alerts.length > 0) causes.add(watch.alerts[0]?.cause);
+  }
+  t.is(causes.size, 3);
+  watch.pass(30);
+  t.like(watch.alerts, [{ cause: '17 restarts' }]);
+  watch.more = [problem('a', { level: 'warning', cause: 'better' })];
+  watch.pass(60);
+  t.like(watch.alerts, [{ level: 'error', cause: '17 restarts' }]);
+});
