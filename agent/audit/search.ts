@@ -12,6 +12,14 @@ export async function search(series: Series, query: AuditQuery, signal: AbortSig
   return found;
 }
 
+/** `SERVICE.SLOT.TASK`, or `SERVICE.NODE.TASK`. */
+const CONTAINER_OF_TASK = /^(([^.]+)\.[0-9a-z]+)\.[0-9a-z]{25}$/;
+
+/** Returns the names that select an object. A task's container is also found by its slot and by its service. */
+function namesOf(object: string): readonly string[] {
+  return CONTAINER_OF_TASK.exec(object) ?? [object];
+}
+
 /** Returns a function that tells whether a record matches a query. */
 export function matcherOf(query: AuditQuery): (record: AuditRecord) => boolean {
   const {
@@ -35,7 +43,7 @@ export function matcherOf(query: AuditQuery): (record: AuditRecord) => boolean {
         atMs >= (readableSince.get(record.Project) ?? Number.POSITIVE_INFINITY)) &&
       fits(user, record.User) &&
       fits(project, record.Project) &&
-      fits(object, record.Object) &&
+      (object === '' || namesOf(record.Object).includes(object)) &&
       fits(result, record.Result) &&
       (action === '' || `.${record.Action}.`.includes(`.${action}.`))
     );
