@@ -42,9 +42,14 @@ function addChanges(command: Command, kind: Kind): void {
     .command('create <name> <file>')
     .description(`Create a ${kind} from a file, or from standard input if the file is -`)
     .option('-l, --label <key=value>', `label of the ${kind}`, collectValues, [])
-    .action(async (name: string, file: string, opts: { label: string[] }, own: Command) => {
+    .option('--project <name>', `the Shoal project that gets the ${kind} (default: that of your login)`)
+    .action(async (name: string, file: string, opts: { label: string[]; project?: string }, own: Command) => {
       const body = { Name: name, Labels: parseKeyValues(opts.label), Data: await dataOf(file) };
-      console.log((await callApi(clientFor(own), `POST /${kind}s/create`, { body })).ID);
+      const [client, { project }] = [clientFor(own), opts];
+      const { ID } = await (project === undefined
+        ? callApi(client, `POST /${kind}s/create`, { body })
+        : callApi(client, `POST /shoal/${kind}s`, { query: { project }, body }));
+      console.log(ID);
     });
   command
     .command('rotate <name> <file>')

@@ -47,6 +47,8 @@ import { wholeOf } from '../store/view.ts';
 import { lossView } from './losses.ts';
 import { stateOf } from './state.ts';
 
+const RELOCATIONS: readonly VolumeOperation['kind'][] = ['move', 'failover', 'restore', 'reset'];
+
 /** Returns volumes as the API shows them. */
 export async function volumeViews(
   view: StoreView,
@@ -86,7 +88,13 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     ...(volume.files && {
       Files: Object.fromEntries(volume.files.map((each) => [each.subpath, each.image])),
     }),
-    ...(operation && { Operation: { ...operationView(view, operation), ...(waits && { Waits: waits }) } }),
+    ...(operation && {
+      Operation: {
+        ...operationView(view, operation),
+        ...(waits && { Waits: waits }),
+        ...(recurs(view, volume) && { Recurs: true }),
+      },
+    }),
     Outcomes: majorOutcomesOf(volume).map((outcome) => outcomeView(view, outcome)),
     ...(lastBackup && { LastBackup: backupView(lastBackup) }),
     ...((volume.standby !== undefined || getsStandby(view, volume)) && {
@@ -98,6 +106,10 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     Losses: openLossesOf(volume).map((loss) => lossView(view, volume, loss, nowMs)),
     CreatedAt: timestamp(volume.createdAtMs),
   };
+}
+
+function recurs(view: StoreView, { operation, ...idle }: Volume): boolean {
+  return operation !== undefined && RELOCATIONS.includes(operation.kind) && awaitsRelocation(view, idle);
 }
 
 function userViews(view: StoreView, volume: Volume): VolumeUserView[] {

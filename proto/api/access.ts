@@ -2,6 +2,8 @@ import type { AccessPort, Credential } from '../types/access/login.ts';
 import type { Role } from '../types/access/rights.ts';
 import { operation } from './operation.ts';
 
+export const PASSWORD_CHARS_MIN = 12;
+
 export type CodeKind = 'token' | 'invitation' | 'link' | 'session';
 
 export interface RightsView {
@@ -47,6 +49,8 @@ export interface ClusterIdentityView {
 export interface SessionView {
   readonly SingleSignOn: boolean;
   readonly Identity?: IdentityView;
+  /** Absent unless the caller is a user. */
+  readonly HasPassword?: boolean;
 }
 
 export interface NewSessionView extends IdentityView {
@@ -67,6 +71,8 @@ export interface CredentialView extends RightsView {
   readonly User?: string;
   /** For a login, what was exchanged for it; for a token or an invitation, its maker. */
   readonly Origin: string;
+  /** The IP address from which a user has made a login. Absent for logins from before 0.7.0. */
+  readonly Address?: string;
   readonly CreatedAt: string;
   readonly ExpiresAt: string;
 }

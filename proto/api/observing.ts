@@ -175,6 +175,11 @@ export interface ChartView {
 /** An item of the replies of GET /shoal/logs and /shoal/access-log. */
 export type LogEntry<Line> = Line | { readonly warning: string } | { readonly error: string };
 
+/** `caught-up` follows the lines from before the request. `node-returned`: a node that a warning has named responds again. */
+export interface LogMark {
+  readonly mark: 'caught-up' | 'node-returned';
+}
+
 /** As for the logs of a container. */
 export interface LogRange {
   readonly follow?: boolean;
@@ -194,6 +199,8 @@ export interface LogQuery extends LogRange {
   /** Also this many lines of the same task before and after each selected one. */
   readonly before?: number;
   readonly after?: number;
+  /** Adds the items of `LogMark`. */
+  readonly marks?: boolean;
 }
 
 /** Times, or durations before now. */
@@ -227,7 +234,7 @@ export const OBSERVING_ROUTES = {
   /** Returns what is wrong now, and the state of deployments, nodes and services; without a leader, the last known. */
   'GET /shoal/status': operation<{ reply: StatusView }>('view'),
   /** Returns the output of tasks, also of removed ones, in order of time. */
-  'GET /shoal/logs': operation<{ query: LogQuery; lines: LogEntry<FoundLine> }>('logs'),
+  'GET /shoal/logs': operation<{ query: LogQuery; lines: LogEntry<FoundLine | LogMark> }>('logs'),
   /** Returns the load of all services and nodes in the last 10 seconds. */
   'GET /shoal/load': operation<{ reply: ClusterLoadView }>('view'),
   /** Returns the past load of a service, also of a removed one. */

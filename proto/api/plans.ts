@@ -43,6 +43,8 @@ export interface ServicePlan {
   readonly Tasks: readonly TaskPlan[];
   /** The number of tasks that stay as they are. */
   readonly Kept: number;
+  /** For a job that is updated: when it runs. `now` is after its run in progress, if it has one. */
+  readonly Runs?: 'now' | 'when-due';
 }
 
 /** A network, secret or config that is created, changed or removed. */

@@ -253,6 +253,12 @@ interface LifecycleOperation {
   reply: LifecycleView;
 }
 
+interface CreationOperation {
+  query: { project: string };
+  body: { Name: string; Data: string; Labels?: Readonly<Record<string, string>> };
+  reply: CreatedJson;
+}
+
 export const SERVICE_ROUTES = {
   /** Returns why the tasks of a service are where they are, or wait. */
   'GET /shoal/services/{id}/explain': operation<{ reply: ServiceExplanation }>('view'),
@@ -288,6 +294,10 @@ export const SERVICE_ROUTES = {
   'GET /shoal/secrets': operation<{ reply: readonly UseView[] }>('view'),
   /** Lists the configs with their projects and what uses them, without their data. */
   'GET /shoal/configs': operation<{ reply: readonly UseView[] }>('view'),
+  /** Creates a secret in a project. The body is that of POST /secrets/create. */
+  'POST /shoal/secrets': operation<CreationOperation>('deploy'),
+  /** Creates a config in a project. The body is that of POST /configs/create. */
+  'POST /shoal/configs': operation<CreationOperation>('deploy'),
   /** Replaces the `Data` of a secret, and updates the services that use it. */
   'POST /secrets/{id}/rotate': operation<{ body: { Data: string }; reply: RotatedView }>('deploy'),
   /** Replaces the `Data` of a config, and updates the services that use it. */

@@ -11,7 +11,7 @@ export interface BackupView {
   readonly ClusterID: string;
   readonly VolumeUID: string;
   readonly Generation: number;
-  /** Absent if restic before 0.17 has written the backup. */
+  /** Absent if restic before 0.17 has written the backup, unless it is the volume's last one. */
   readonly SizeBytes?: number;
   /** The files were read while tasks wrote to them. Absent also if the backup does not tell. */
   readonly Live?: boolean;
@@ -139,6 +139,8 @@ export interface OperationView {
   readonly BytesPerSecondMax?: number;
   /** Why it may not stop the tasks yet. */
   readonly Waits?: string;
+  /** Its cause lasts, such as a drain. After a cancellation, the managers begin it again. */
+  readonly Recurs?: boolean;
 }
 
 export interface OutcomeView {

@@ -1,4 +1,5 @@
 import { invalid } from '../base/errors.ts';
+import { maybeParseJson } from '../base/json.ts';
 
 /* A search in the output of tasks, as managers and nodes name it. */
 
@@ -61,12 +62,12 @@ export interface FieldCondition {
   readonly value: string;
 }
 
-/** Parses `level=error`, `user.id!=7` or `status >= 500`. Throws INVALID_ARGUMENT for other text. */
+/** Parses `level=error`, `level="error"`, `user.id!=7` or `status >= 500`. Throws INVALID_ARGUMENT for other text. */
 export function parseFieldCondition(text: string): FieldCondition {
   const [, left = '', operator, right = ''] = /^([^=!<>]+)(!=|[<>]=?|=)(.*)$/s.exec(text) ?? [];
   const key = left.trim();
   // In `a= b`, the space belongs to the value.
-  const value = left.endsWith(' ') ? right.trim() : right;
+  const value = unquoted(left.endsWith(' ') ? right.trim() : right);
   if (key === '')
     throw invalid(
       `invalid field ${JSON.stringify(text)}: expected a condition such as level=error or status>=500`,
@@ -74,6 +75,12 @@ export function parseFieldCondition(text: string): FieldCondition {
   if (operator !== '=' && operator !== '!=' && !/^-?\d+(\.\d+)?$/.test(value))
     throw invalid(`invalid field ${JSON.stringify(text)}: expected a number after ${operator}`);
   return { key, operator: operator as FieldCondition['operator'], value };
+}
+
+/** A value may be copied from a line with its quotes. */
+function unquoted(value: string): string {
+  const text = /^".*"$/s.test(value) ? maybeParseJson(value) : undefined;
+  return typeof text === 'string' ? text : value;
 }
 
 /** Returns the warning of a search that has found no line, for a name that may be mistyped. */

@@ -107,6 +107,8 @@ deployer:
   - POST /networks/prune
   - DELETE /networks/{id}
   - POST /secrets/create
+  - POST /shoal/secrets
+  - POST /shoal/configs
   - DELETE /secrets/{id}
   - POST /secrets/{id}/rotate
   - POST /secrets/{id}/update

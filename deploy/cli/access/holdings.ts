@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { HoldingView } from '#proto/api/access.ts';
 import { callApi } from '#proto/api/client.ts';
 import { refused } from '#proto/base/errors.ts';
-import { rolesText } from '#proto/text/access.ts';
+import { canPass, holdingText } from '#proto/text/access.ts';
 import { confirm, yesOption } from '../confirm.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
@@ -72,23 +72,7 @@ async function handOver(client: EngineClient, name: string, To: string): Promise
   await callApi(client, 'POST /shoal/access/users/{name}/hand-over', { name, body: { To } });
 }
 
-function canPass({ Kind }: HoldingView): boolean {
-  return Kind === 'token' || Kind === 'socket';
-}
-
-const WORDS: Readonly<Record<HoldingView['Kind'], string>> = {
-  token: 'the token',
-  socket: 'the socket of service',
-  invitation: 'the invitation for',
-  certificate: 'a login as',
-  session: 'a browser session as',
-  link: 'a login link as',
-};
-
 function listText(heading: string, holdings: readonly HoldingView[]): string {
-  const lines = holdings.map((each) => {
-    const roles = canPass(each) ? ` (${rolesText(each)})` : '';
-    return `  ${WORDS[each.Kind]} ${each.Name.replace(/^token:/, '')}${roles}`;
-  });
+  const lines = holdings.map((each) => `  ${holdingText(each)}`);
   return [heading, ...new Set(lines)].map((line) => harmless(line)).join('\n');
 }

@@ -67,7 +67,8 @@ export function logsCommand(): Command {
     const client = clientFor(command);
     const read = (range: Partial<RangeOpts>) =>
       apiLines(client, 'GET /shoal/logs', { query: queryOf(names, { ...opts, ...range }) });
-    await printLog(withReasonOfEnd(read), (line) => logLine(line, opts));
+    // Marks come only on request.
+    await printLog(withReasonOfEnd(read), (line) => logLine(line as FoundLine, opts));
   });
 }
 

@@ -19,7 +19,7 @@ export type Proof =
 export interface Arrival extends SessionView {
   /** The invitation that was in the address. */
   readonly Invitation?: string;
-  /** Why the login that the address asked for has failed. */
+  /** Why the login that the address asked for has failed, or the last one has ended. */
   readonly Failure?: string;
 }
 
@@ -40,12 +40,14 @@ export function readSession(): Promise<SessionView> {
  */
 export async function resumeSession(): Promise<Arrival> {
   const fragment = new URLSearchParams(location.hash.slice(1));
-  const [link, Invitation] = [fragment.get('code'), fragment.get('invitation')];
+  const kept = (history.state as Pick<Arrival, 'Invitation'> | null)?.Invitation ?? null;
+  const [link, Invitation] = [fragment.get('code'), fragment.get('invitation') ?? kept];
   const query = new URLSearchParams(location.search).has('state') ? location.search : null;
   const session = await readSession();
   if ((link ?? Invitation ?? query) === null) return session;
   const { href } = location;
-  history.replaceState(null, '', '/');
+  // The entry of the history keeps an invitation until the login, so that it survives a reload.
+  history.replaceState(Invitation && { Invitation }, '', '/');
   if (Invitation !== null) return { SingleSignOn: session.SingleSignOn, Invitation };
   try {
     if (link !== null) await logIn({ Link: link });
@@ -98,6 +100,7 @@ async function finishSingleSignOn(Query: string): Promise<void> {
 
 function opened({ Key, ...identity }: NewSessionView): IdentityView {
   localStorage.setItem(SESSION_KEY, Key);
+  history.replaceState(null, '');
   return identity;
 }
 

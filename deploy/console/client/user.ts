@@ -1,6 +1,7 @@
 import type { IdentityView } from '#proto/api/access.ts';
 import type { ApiError } from '#proto/api/client.ts';
 import { type Action, mayTake } from '#proto/http/access.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { asApiError, refusedLogins } from './api.ts';
 import { Cell } from './cell.ts';
 import { type Arrival, readSession } from './session.ts';
@@ -10,6 +11,8 @@ interface Login {
   readonly user?: IdentityView | undefined;
   readonly arrival?: Arrival;
   readonly error?: ApiError;
+  /** The user has had other roles since the page was loaded. */
+  readonly hasNewRoles?: boolean;
 }
 
 const RETRY_MS = 2_000;
@@ -25,11 +28,29 @@ export async function loadUser(read: () => Promise<Arrival> = readSession): Prom
   clearTimeout(retry);
   try {
     const arrival = await read();
-    login.set({ user: arrival.Identity, arrival });
+    login.set(loginAfter(login.value ?? {}, arrival));
   } catch (failure) {
     if (login.value?.user === undefined) login.set({ error: asApiError(failure) });
     retry = setTimeout(() => void loadUser(read), RETRY_MS);
   }
+}
+
+function loginAfter({ user: old, arrival: earlier, hasNewRoles = false }: Login, arrival: Arrival): Login {
+  const user = arrival.Identity;
+  if (user !== undefined) {
+    const isChanged =
+      old?.Credential === user.Credential && (hasNewRoles || rolesText(old) !== rolesText(user));
+    return { user, arrival, hasNewRoles: isChanged };
+  }
+  // Several requests are refused at once, and each asks again.
+  const Failure = old === undefined ? earlier?.Failure : reasonOfEnd(old);
+  return { arrival: Failure && !arrival.Invitation ? { Failure, ...arrival } : arrival };
+}
+
+function reasonOfEnd({ ExpiresAt = '' }: IdentityView): string {
+  return Date.parse(ExpiresAt) <= Date.now()
+    ? 'Your login has expired.'
+    : 'Your login has ended: it was revoked, your password was changed, or your user was removed.';
 }
 
 /** Whether the user may take an action in a project; without `project`, in at least one. The API checks it, too. */

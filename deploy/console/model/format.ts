@@ -55,3 +55,9 @@ const MOMENT: Readonly<Intl.DateTimeFormat> = new Intl.DateTimeFormat('en-GB', {
 export function momentText(at: string | number): string {
   return MOMENT.format(new Date(at));
 }
+
+/** Returns a character that cannot be shown as `\x07` or `\u202e`. */
+export function escapeOf(char: string): string {
+  const code = char.charCodeAt(0).toString(16);
+  return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`;
+}

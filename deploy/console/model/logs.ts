@@ -1,8 +1,8 @@
 import type { Loose } from '#proto/api/client.ts';
-import type { LogEntry, LogQuery } from '#proto/api/observing.ts';
+import type { LogEntry, LogMark, LogQuery } from '#proto/api/observing.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { type FoundLine, unknownNameWarning, withoutColours } from '#proto/types/log-search.ts';
-import { counted } from './format.ts';
+import { counted, escapeOf } from './format.ts';
 
 /** What the address says about the lines to show. `since` and `until` are durations before now, or times. */
 export interface LogSearch {
@@ -22,6 +22,8 @@ export interface Log {
   readonly warnings: readonly string[];
   /** Why the search has ended early. */
   readonly error?: string | undefined;
+  /** The last one. It is absent while older lines are still arriving. */
+  readonly mark?: LogMark['mark'] | undefined;
 }
 
 export interface ShownLine extends FoundLine {
@@ -48,28 +50,26 @@ export function unixSeconds(moment: string | undefined, nowMs: number): string |
   return `${Math.floor(ms / 1_000)}${/\.\d{1,9}/.exec(moment)?.[0] ?? ''}`;
 }
 
-/** Returns the request for a search. With `after`, it follows the lines that come after those. */
-export function logsQuery(search: LogSearch, nowMs: number, after?: Log): Loose<LogQuery> {
+/** Returns the request for a search. */
+export function logsQuery(search: LogSearch, nowMs: number, follows: boolean): Loose<LogQuery> {
   const { names, text, match, tail, skip = 0 } = search;
-  const last = after?.lines.at(-1);
   return {
     tail: tail + skip,
     ...(text && (match === 'field' ? { field: [text] } : match === 'regex' ? { regex: text } : { text })),
     'ignore-case': true,
-    since: last ? justAfter(last.time) : unixSeconds(search.since, nowMs),
+    since: unixSeconds(search.since, nowMs),
     until: unixSeconds(search.until, nowMs),
-    follow: after && true,
+    ...(follows && { follow: true, marks: true }),
     name: names,
   };
 }
 
-function justAfter(time: string): string {
-  const [seconds = '', fraction = ''] = (unixSeconds(time, 0) ?? '').split('.');
-  return `${BigInt(seconds + fraction.padEnd(9, '0')) + 1n}`.replace(/\d{9}$/, '.$&');
-}
-
 /** Returns the log with more entries, of which it keeps the newest `linesMax`. */
-export function withEntries(log: Log, entries: readonly LogEntry<FoundLine>[], linesMax: number): Log {
+export function withEntries(
+  log: Log,
+  entries: readonly LogEntry<FoundLine | LogMark>[],
+  linesMax: number,
+): Log {
   const next = (log.lines.at(-1)?.number ?? 0) + 1;
   const added = entries
     .filter((entry) => 'text' in entry)
@@ -80,15 +80,16 @@ export function withEntries(log: Log, entries: readonly LogEntry<FoundLine>[], l
     lines: [...log.lines, ...added].slice(-linesMax),
     warnings: [...new Set([...log.warnings, ...warnings])].slice(0, WARNINGS_MAX),
     error: entries.find((entry) => 'error' in entry)?.error ?? log.error,
+    mark: entries.findLast((entry) => 'mark' in entry)?.mark ?? log.mark,
   };
 }
 
 /** Returns `skip` of a search from its text in the address. */
-export function skipOf({ until, skip = '' }: Readonly<Partial<Record<string, string>>>): number {
-  return until && /^\d+$/.test(skip) ? Math.min(Number(skip), SKIP_MAX) : 0;
+export function skipOf({ before, skip = '' }: Readonly<Partial<Record<string, string>>>): number {
+  return before && /^\d+$/.test(skip) ? Math.min(Number(skip), SKIP_MAX) : 0;
 }
 
-/** Returns the end of the search that finds the lines before these. */
+/** Returns `until` and `skip` of the search that finds the lines before these. */
 export function olderThan({ lines }: Log, { until, skip = 0 }: LogSearch): Pick<LogSearch, 'until' | 'skip'> {
   const time = lines[0]?.time;
   return {
@@ -101,7 +102,7 @@ export function olderThan({ lines }: Log, { until, skip = 0 }: LogSearch): Pick<
 export function shownLog(log: Log, { names, until, skip = 0, tail }: LogSearch): Log {
   const { lines, warnings } = log;
   const isSkipped = ({ time }: ShownLine, at: number): boolean => at >= lines.length - skip && time === until;
-  // The request that follows has found no line, unlike the one before it.
+  // A service with this name may have begun to write since the warning.
   const untrue = lines.length > 0 ? names.map(unknownNameWarning) : [];
   return {
     ...log,
@@ -113,10 +114,7 @@ export function shownLog(log: Log, { names, until, skip = 0, tail }: LogSearch):
 /** Control characters, and those that reverse the direction of text, become visible escapes. */
 function shownText(text: string): string {
   const whole = withoutColours(text).replace(/\r$/, '');
-  const shown = whole.slice(0, LINE_CHARS_MAX).replace(/(?!\t)[\p{Cc}\p{Bidi_Control}]/gu, (char) => {
-    const code = char.charCodeAt(0).toString(16);
-    return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`;
-  });
+  const shown = whole.slice(0, LINE_CHARS_MAX).replace(/(?!\t)[\p{Cc}\p{Bidi_Control}]/gu, escapeOf);
   const more = whole.length - LINE_CHARS_MAX;
   return more > 0 ? `${shown}… (${counted(more, 'more character')})` : shown;
 }

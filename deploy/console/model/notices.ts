@@ -28,13 +28,16 @@ export function noticesOf({
   return notices.length > 0 ? notices : ['No task starts or stops.'];
 }
 
-function mildNoticeOf({ Name, Tasks, Kept }: ServicePlan): string[] {
+function mildNoticeOf({ Name, Tasks, Kept, Runs }: ServicePlan): string[] {
+  if (Runs === 'now') return [`The job ${Name} runs now, or after its run in progress.`];
+  if (Runs === 'when-due') return [`The job ${Name} does not run until it is due.`];
   const count = (...actions: TaskPlan['Action'][]): number =>
     Tasks.filter(({ Action }) => actions.includes(Action)).length;
   const [started, replaced, stopped] = [count('create', 'start'), count('replace', 'move'), count('remove')];
   const after = Kept + replaced + started;
   if (Tasks.length === 0) return [];
   if (after === 0) return [`${Name} stops, and no longer serves requests.`];
-  if (started + stopped > 0) return [`${Name} will run ${counted(after, 'task')}.`];
+  const renewal = replaced > 0 ? `, and ${counted(replaced, 'task')} will be replaced` : '';
+  if (started + stopped > 0) return [`${Name} will run ${counted(after, 'task')}${renewal}.`];
   return [`${Name} gets ${counted(replaced, 'new task')}. The service stays available.`];
 }

@@ -17,18 +17,25 @@ interface PlanTexts {
   readonly notice?: string | undefined;
 }
 
-/** Returns what users notice of the requests, and folded below it the forecast, in the words of `shoal service plan`. */
-export async function planOf(
-  requests: readonly Prepared[],
-  signal: AbortSignal,
-  { own = [], notice }: PlanTexts = {},
-): Promise<Content> {
+export async function forecastOf(requests: readonly Prepared[], signal: AbortSignal): Promise<PlanView> {
   const Requests = requests.map(({ method, path, body }) => ({
     Method: method,
     Path: path,
     Body: body === undefined ? '' : JSON.stringify(body),
   }));
-  const plan = (await request('POST /shoal/plan', { body: { Requests }, signal })) as PlanView;
+  return (await request('POST /shoal/plan', { body: { Requests }, signal })) as PlanView;
+}
+
+export async function planOf(
+  requests: readonly Prepared[],
+  signal: AbortSignal,
+  texts?: PlanTexts,
+): Promise<Content> {
+  return shownPlan(await forecastOf(requests, signal), texts);
+}
+
+/** Returns what users notice of a forecast, and folded below it all of it, in the words of `shoal service plan`. */
+export function shownPlan(plan: PlanView, { own = [], notice }: PlanTexts = {}): Content {
   const notices = [...(notice === undefined ? noticesOf(plan) : [notice]), ...own];
   return h(PlanLines, {
     notices,

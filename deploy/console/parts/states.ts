@@ -26,6 +26,14 @@ export function Skeleton(): Content {
   return html`<div class="skeleton" role="status" aria-label="Loading"><i /><i /><i /></div>`;
 }
 
+export function Forbidden(): Content {
+  return h(
+    Empty,
+    { icon: 'secret', title: 'Your role does not allow this' },
+    'An administrator can give you another.',
+  );
+}
+
 const FAILURES: Readonly<Record<number, EmptyProps>> = {
   0: { icon: 'warning', title: 'No connection' },
   400: { icon: 'warning', title: 'This is not valid' },

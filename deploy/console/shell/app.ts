@@ -13,8 +13,9 @@ import { Choice } from '../parts/field.ts';
 import { type Content, html } from '../parts/html.ts';
 import { icon } from '../parts/icon.ts';
 import { Page, type ViewProps } from '../parts/page.ts';
-import { Empty, Failure, Notice, Skeleton } from '../parts/states.ts';
+import { Empty, Failure, Forbidden, Notice, Skeleton } from '../parts/states.ts';
 import { LoginPage } from './login.ts';
+import { passwordButton } from './password.ts';
 import { Search } from './search.ts';
 import { VIEWS, type View } from './views.ts';
 
@@ -24,9 +25,13 @@ const BANNERS: Readonly<Record<string, string>> = {
     'This manager has no leader. Tasks keep running, but nothing can be changed, and you see the last known state.',
 };
 
+const NEW_ROLES = 'Your roles have changed. This page was loaded again, and your open terminals have ended.';
+
 export function App(): Content {
   const known = useCell(login);
-  if (known?.user !== undefined) return h(Shell, { key: JSON.stringify(known.user) });
+  // A dialog outlasts a change of the user's own roles or password, so that it can show the result.
+  if (known?.user !== undefined)
+    return [h(Shell, { key: JSON.stringify(known.user) }), h(OpenAction, { key: known.user.Name })];
   if (known === undefined) return undefined;
   return html`<main class="entrance">${known.error ? h(Failure, { error: known.error }) : h(LoginPage, { ...known.arrival, key: known.arrival?.Invitation })}</main>`;
 }
@@ -34,7 +39,8 @@ export function App(): Content {
 function Shell(): Content {
   const current = useCell(address);
   const connection = useConnection();
-  const banner = BANNERS[connection];
+  const [isNew, setNew] = useState(login.value?.hasNewRoles ?? false);
+  const banner = BANNERS[connection] ?? (isNew ? NEW_ROLES : undefined);
   const main = useRef<HTMLElement>(null);
   const path = current.segments.join('/');
   // The feed is closed when the user's login ends or its roles change.
@@ -42,6 +48,7 @@ function Shell(): Content {
   useEffect(() => {
     scrollTo(0, 0);
     main.current?.focus({ preventScroll: true });
+    return () => setNew(false);
   }, [path]);
   return html`
     <div class="shell">
@@ -50,7 +57,6 @@ function Shell(): Content {
         <div class="banner" role="status">${banner && h(Notice, { tone: 'warning' }, banner)}</div>
         ${h(CurrentView, { key: path, current })}
       </main>
-      ${h(OpenAction, {})}
     </div>`;
 }
 
@@ -68,12 +74,7 @@ function CurrentView({ current }: { readonly current: Address }): Content {
   }
   if (may(view.link?.right ?? 'view'))
     return h(LoadedView, { view, name: matchedName(view.path, current) ?? '', query: current.query });
-  const refusal = h(
-    Empty,
-    { icon: 'secret', title: 'Your role does not allow this' },
-    'An administrator can give you another.',
-  );
-  return h(Page, { title: view.link?.label ?? 'Forbidden' }, refusal);
+  return h(Page, { title: view.link?.label ?? 'Forbidden' }, h(Forbidden, {}));
 }
 
 function LoadedView({ view, ...props }: ViewProps & { readonly view: View }): Content {
@@ -149,7 +150,10 @@ function UserMenu(): Content {
       ${h(Choice, { label: 'Theme', options: THEMES, value: useCell(theme), onChange })}
       <div class="user-name">
         <div><b>${user?.Name}</b><p class="muted small">${user?.Administrator ? 'administrator' : roles?.join(', ') || 'no role'}</p></div>
-        ${h(Button, { label: 'Log out', icon: 'leave', kind: 'quiet', isIconOnly: true, onClick: leave })}
+        <div class="user-buttons">
+          ${passwordButton()}
+          ${h(Button, { label: 'Log out', icon: 'leave', kind: 'quiet', isIconOnly: true, onClick: leave })}
+        </div>
       </div>
     </div>`;
 }

@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { asApiError } from '../client/api.ts';
 import { type Arrival, logIn, type Proof, startSingleSignOn } from '../client/session.ts';
 import { loadUser } from '../client/user.ts';
+import { PASSWORD_HINT } from '../model/password.ts';
 import { Button } from '../parts/button.ts';
 import { Choice, Field } from '../parts/field.ts';
 import { type Content, html } from '../parts/html.ts';
@@ -38,7 +39,7 @@ function fieldsOf(way: string, values: Values, set: (values: Values) => void): C
       label: 'New password',
       type: 'password',
       autocomplete: 'new-password',
-      hint: '12 or more characters, for later logins.',
+      hint: PASSWORD_HINT,
     }),
   ];
 }

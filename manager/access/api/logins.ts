@@ -98,7 +98,7 @@ function loginRoutes({ reads, writes }: AccessHandlers, view: () => StoreView): 
       'POST /shoal/access/login',
       writes(async (logins, request) => {
         const body = await bodyOf(request, loginBody);
-        const login = await logIn(logins, body, keyHolder(body), request, view());
+        const login = await logIn(logins, body, keyHolder(body, request.caller.address), request, view());
         request.note({ user: login.Name, credential: login.Credential });
         return json(login);
       }),

@@ -117,14 +117,21 @@ function loginRoutes({ writes }: OidcHandlers): Route[] {
       'POST /shoal/access/login/sso/code',
       writes(async ({ people }, request) => {
         const { query, checks, ...key } = await bodyOf(request, codeBody);
-        return loggedIn(request, await people.byCode({ query, checks }, keyHolder(key), request.note));
+        return loggedIn(
+          request,
+          await people.byCode({ query, checks }, keyHolder(key, request.caller.address), request.note),
+        );
       }),
     ),
     implement(
       'POST /shoal/access/login/sso/device',
       writes(async ({ people }, request) => {
         const { deviceCode, ...key } = await bodyOf(request, deviceBody);
-        const answer = await people.byDevice(deviceCode, keyHolder(key), request.note);
+        const answer = await people.byDevice(
+          deviceCode,
+          keyHolder(key, request.caller.address),
+          request.note,
+        );
         return 'Waiting' in answer ? json(answer, 202) : loggedIn(request, answer);
       }),
     ),

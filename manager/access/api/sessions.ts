@@ -10,6 +10,7 @@ import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
 import { bodyOf, sessionBody } from '../login/bodies.ts';
+import { userOf } from '../login/callers.ts';
 import { BROWSER, type SessionSecrets } from '../login/clients.ts';
 import { loginAddressOf } from '../login/port-status.ts';
 import { codeView, identityView } from '../login/views.ts';
@@ -33,10 +34,12 @@ export function sessionRoutes(handlers: Handlers<AccessManager>, modules: Module
       writes(async (_scoped, request) => {
         pageOf(request);
         const { link, ...proof } = await bodyOf(request, sessionBody);
-        const logins = loginsOf(modules);
-        if (link === undefined) return opened(request, await logIn(logins, proof, BROWSER, request, view()));
+        const [logins, browser] = [loginsOf(modules), browserOf(request)];
+        if (proof.invitation !== undefined && proof.password === undefined)
+          throw invalid('an invitation works only once: choose a password for later logins');
+        if (link === undefined) return opened(request, await logIn(logins, proof, browser, request, view()));
         if (Object.keys(proof).length > 0) throw invalid('expected no other proof beside a Link');
-        return opened(request, await logins.byLink(link, BROWSER));
+        return opened(request, await logins.byLink(link, browser));
       }),
     ),
     implement(
@@ -72,16 +75,27 @@ function singleSignOnRoutes({ writes }: Handlers<AccessManager>): Route[] {
       'POST /shoal/access/session/sso/code',
       writes(async ({ control }, request) => {
         const redirect = { uri: pageOf(request), ...(await bodyOf(request, redirectBody)) };
-        return opened(request, await (await control.oidc()).people.byCode(redirect, BROWSER, request.note));
+        return opened(
+          request,
+          await (await control.oidc()).people.byCode(redirect, browserOf(request), request.note),
+        );
       }),
     ),
   ];
 }
 
-function sessionView({ ssoProviders, credentials }: StoreView, { caller }: ApiRequest): SessionView {
+function browserOf({ caller }: ApiRequest): typeof BROWSER {
+  return { ...BROWSER, address: caller.address };
+}
+
+function sessionView(view: StoreView, { caller }: ApiRequest): SessionView {
+  const SingleSignOn = view.ssoProviders.get(SSO_PROVIDER_ID) !== undefined;
+  if (isAnonymous(caller)) return { SingleSignOn };
+  const user = view.users.get(userOf(view, caller) ?? '');
   return {
-    SingleSignOn: ssoProviders.get(SSO_PROVIDER_ID) !== undefined,
-    ...(!isAnonymous(caller) && { Identity: identityView(caller, credentials.get(caller.credential)) }),
+    SingleSignOn,
+    Identity: identityView(caller, view.credentials.get(caller.credential)),
+    ...(user && { HasPassword: user.secret !== undefined }),
   };
 }
 

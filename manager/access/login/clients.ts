@@ -17,6 +17,7 @@ interface NewLogin {
 export interface LoginClient<Given> {
   readonly kind: 'certificate' | 'session';
   readonly project?: string | undefined;
+  readonly address?: string | undefined;
   readonly lifetimeMsMax: number;
   /** Returns what the store keeps, and what the client gets. */
   equip(login: NewLogin, modules: LoginModules): Promise<{ readonly secret: string; readonly given: Given }>;
@@ -31,10 +32,11 @@ export interface ClientKey {
 export type Certified = Omit<LoginView, keyof IdentityView>;
 
 /** Returns the client that gets a certificate for its key. */
-export function keyHolder({ publicKey: pem, project }: ClientKey): LoginClient<Certified> {
+export function keyHolder({ publicKey: pem, project }: ClientKey, address?: string): LoginClient<Certified> {
   return {
     kind: 'certificate',
     project,
+    address,
     lifetimeMsMax: Number.POSITIVE_INFINITY,
     async equip({ port, id, expiresAtMs }, modules) {
       const publicKey = parseClientKey(pem);

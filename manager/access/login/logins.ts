@@ -5,10 +5,11 @@ import { refused, ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
-import type { Credential, User } from '#proto/types/access/login.ts';
+import { type Credential, LOGIN_ADDRESSES, type User } from '#proto/types/access/login.ts';
 import { hasRole } from '#proto/types/access/rights.ts';
 import { newId } from '#proto/types/ids.ts';
 import type { Change } from '../../store/changes.ts';
+import { managersRun } from '../../store/releases.ts';
 import {
   callerOf,
   credentialOf,
@@ -196,7 +197,8 @@ export class Logins {
   /** Returns the hash that the password matches; undefined if it is wrong, or the user has none. */
   async #verify(name: string, password: string, address: string): Promise<string | undefined> {
     const hash = this.#modules.store.view().users.get(name)?.secret;
-    const matches = await this.#failures.attempt(address, name, () =>
+    // Wrong guesses at an earlier password do not count against a new one.
+    const matches = await this.#failures.attempt(address, `${hash} ${name}`, () =>
       this.#passwords.matches(password, hash),
     );
     return matches ? hash : undefined;
@@ -242,7 +244,7 @@ export class Logins {
     changes: readonly Change[],
   ): Promise<IdentityView & Given> {
     const { store, random, clock } = this.#modules;
-    const { kind, project, lifetimeMsMax } = client;
+    const { kind, project, address, lifetimeMsMax } = client;
     const view = store.view();
     const port = requirePort(view);
     const id = newId(random);
@@ -252,6 +254,7 @@ export class Logins {
     const credential: NewCredential = {
       ...{ ...fields, id, kind, secret, expiresAtMs },
       ...(project !== undefined && { project }),
+      ...(address && managersRun(view, LOGIN_ADDRESSES.release) && { address }),
     };
     const caller = callerOf(view, credential, '');
     if (caller === undefined) throw unauthenticated();

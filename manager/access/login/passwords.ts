@@ -1,5 +1,6 @@
 import { argon2, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
+import { PASSWORD_CHARS_MIN } from '#proto/api/access.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -14,7 +15,6 @@ interface Cost {
 const COST: Cost = { memory: 19_456, passes: 2 };
 const SALT_BYTES = 16;
 const TAG_BYTES = 32;
-const CHARS_MIN = 12;
 const CHARS_MAX = 256;
 /** The last of these waits for about five seconds. */
 const WAITING_MAX = 64;
@@ -32,8 +32,8 @@ export class Passwords {
   /** Returns the hash of a new password in the PHC string format. Throws INVALID_ARGUMENT if it is too short or too long. */
   async hash(password: string): Promise<string> {
     const { length } = Array.from(password);
-    if (length < CHARS_MIN || length > CHARS_MAX)
-      throw invalid(`a password must have ${CHARS_MIN} to ${CHARS_MAX} characters`);
+    if (length < PASSWORD_CHARS_MIN || length > CHARS_MAX)
+      throw invalid(`a password must have ${PASSWORD_CHARS_MIN} to ${CHARS_MAX} characters`);
     const salt = this.#random.bytes(SALT_BYTES);
     const tag = await this.#derive(password, salt, COST);
     return `$argon2id$v=19$m=${COST.memory},t=${COST.passes},p=1$${unpadded(salt)}$${unpadded(tag)}`;

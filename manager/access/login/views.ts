@@ -55,6 +55,7 @@ export function credentialView(view: StoreView, row: Credential): CredentialView
     ...(row.user !== undefined && { User: row.user }),
     ...rightsView(rightsOf(view, row) ?? NO_RIGHTS),
     Origin: isLogin(row) ? row.origin : makerOfCredential(view, row).name,
+    ...(row.address !== undefined && { Address: row.address }),
     CreatedAt: timestamp(row.createdAtMs),
     ExpiresAt: timestamp(row.expiresAtMs),
   };

@@ -17,6 +17,7 @@ import type { Api } from '#proto/http/dispatch.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { isJob } from '#proto/types/specs.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../../api/manager.ts';
 import { managerViews } from '../../api/nodes.ts';
@@ -80,7 +81,7 @@ const PLANNED = [
   /^GET \/(services|secrets|configs|nodes)(\/[^/]+)?$/,
   /^POST \/((services|networks|secrets|configs)\/create|(services|secrets|configs|nodes)\/[^/]+\/update)$/,
   /^POST \/((secrets|configs)\/[^/]+\/rotate|shoal\/volumes\/[^/]+\/(move|backup|restore|failover))$/,
-  /^POST \/shoal\/restores$/,
+  /^POST \/shoal\/(restores|secrets|configs)$/,
   /^DELETE \/(services|networks|secrets|configs)\/[^/]+$/,
 ];
 
@@ -148,7 +149,7 @@ async function plan<Manager extends ManagerApiModules>(
   return json({
     Replies: replies,
     Objects: objectDifferences(before, after),
-    Services: serviceDifferences(before, after, touched),
+    Services: serviceDifferences(before, after, touched).map((each) => withRun(each, before, after)),
     ...(volumes.length > 0 && { Volumes: volumes }),
     ...(Interrupted.length > 0 && { Interrupted }),
     Complete: isComplete,
@@ -169,6 +170,14 @@ export function serviceDifferences(
 ): ServicePlan[] {
   const services = [...ids].flatMap((id) => serviceDifference(before, after, id) ?? []);
   return services.sort((a, b) => (a.Name < b.Name ? -1 : 1));
+}
+
+/** A forecast has no schedules, and the tasks of a job may have ended in it. So its tasks do not tell whether a job runs. */
+function withRun(plan: ServicePlan, before: StoreView, after: StoreView): ServicePlan {
+  const [old, now] = [before, after].map(({ services }) => services.byName(plan.Name));
+  if (plan.Action !== 'update' || !old || !now || !isJob(now.spec.mode) || now.stopped) return plan;
+  const isForced = (now.spec.task.forceUpdate ?? 0) > (old.spec.task.forceUpdate ?? 0);
+  return { ...plan, Runs: isForced || now.schedule === undefined ? 'now' : 'when-due' };
 }
 
 /** Returns a function that computes the quorum in a view. `lost` managers count as unreachable, demoted ones not at all. */

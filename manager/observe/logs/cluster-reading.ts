@@ -48,6 +48,14 @@ export interface Line extends TimedRecord {
 /** Follows the backlog of all nodes, in a log that marks it. */
 export const END_OF_BACKLOG: Line = { atNs: 0n, data: new Uint8Array() };
 
+/** Tells that a node whose lines were missing responds again, in a log that marks its backlog. */
+export const NODE_RETURNED: Line = { atNs: 0n, data: new Uint8Array(), isWarning: true };
+
+interface NodeLine extends Line {
+  readonly nodeId: NodeId;
+  readonly hasReturned?: true;
+}
+
 export function warningLine(fields: { readonly warning: string; readonly node?: string }): Line {
   return { atNs: 0n, data: Buffer.from(`${JSON.stringify(fields)}\n`), isWarning: true };
 }
@@ -121,7 +129,7 @@ export class ClusterReading implements Disposable {
   async *lines(follow: boolean): AsyncGenerator<Line> {
     const { store } = this.#modules;
     const { marksBacklog, isOn } = this.#log;
-    const merge = new StreamMerger<Line & { readonly nodeId: NodeId }>(this.#modules);
+    const merge = new StreamMerger<NodeLine>(this.#modules);
     const added = new Set<NodeId>();
     const addNodes = (): void => {
       const { nodes, cluster } = store.view();
@@ -141,6 +149,7 @@ export class ClusterReading implements Disposable {
       let count = 0;
       for await (const line of merge.records(this.#signal)) {
         if (line.data.length > 0) yield line;
+        if (line.hasReturned && marksBacklog) yield NODE_RETURNED;
         if (!line.isBacklog && inBacklog.delete(line.nodeId) && inBacklog.size === 0) yield END_OF_BACKLOG;
         if (++count % LINES_PER_TURN === 0) await yieldToEventLoop();
       }
@@ -154,7 +163,7 @@ export class ClusterReading implements Disposable {
   }
 
   /** With `follow`, connects again for as long as the node is in the cluster. */
-  async *#linesOf(nodeId: NodeId, follow: boolean): AsyncGenerator<Line & { readonly nodeId: NodeId }> {
+  async *#linesOf(nodeId: NodeId, follow: boolean): AsyncGenerator<NodeLine> {
     const { store, clock, random } = this.#modules;
     for (let attempt = 0; !this.#signal.aborted; attempt++) {
       const node = store.view().nodes.get(nodeId);
@@ -163,7 +172,7 @@ export class ClusterReading implements Disposable {
       try {
         for await (const record of this.#records(node, position.resume({ ...this.#range, follow }))) {
           attempt = 0;
-          this.#failing.delete(nodeId);
+          if (this.#failing.delete(nodeId)) yield { ...NODE_RETURNED, nodeId, hasReturned: true };
           if (isNew(record, position)) yield { ...record, nodeId };
         }
       } catch (error) {

@@ -57,9 +57,10 @@ function ofCluster(
   if (range.untilNs !== undefined && range.untilNs < (range.sinceNs ?? 0n))
     throw invalid('until is before since: exchange them');
   const names = valuesOf(query, 'name');
+  const marks = boolQuery(query, 'marks') && { hasMarks: true };
   return streamReply(
     'application/x-ndjson',
-    logs.search({ caller, names, ...conditionsOf(query), ...range }, signal),
+    logs.search({ caller, names, ...marks, ...conditionsOf(query), ...range }, signal),
   );
 }
 

@@ -1,3 +1,4 @@
+import type { LogMark } from '#proto/api/observing.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
@@ -12,6 +13,7 @@ import {
   END_OF_BACKLOG,
   type Line,
   lastOf,
+  NODE_RETURNED,
   type NodeLog,
   warningLine,
 } from './cluster-reading.ts';
@@ -22,7 +24,14 @@ export interface LogSearchQuery extends LogRange, LineConditions {
   readonly caller: Caller;
   /** See `TaskSelection`. */
   readonly names: readonly string[];
+  /** Adds the lines of `LogMark`. */
+  readonly hasMarks?: boolean;
 }
+
+const MARKS = new Map<Line, LogMark>([
+  [END_OF_BACKLOG, { mark: 'caught-up' }],
+  [NODE_RETURNED, { mark: 'node-returned' }],
+]);
 
 /**
  * Yields the lines that the caller may read as JSON (`FoundLine`), in order of time. Every node is asked, because the store does
@@ -39,8 +48,11 @@ export async function* searchLogs(
   let isEmpty = true;
   try {
     for await (const line of query.tail ? lastOf(lines, query.tail) : lines) {
-      if (line !== END_OF_BACKLOG) yield line.data;
-      else if (isEmpty) yield* unknownNames(modules.store.view(), query).map(({ data }) => data);
+      if (line === END_OF_BACKLOG && isEmpty)
+        yield* unknownNames(modules.store.view(), query).map(({ data }) => data);
+      const mark = MARKS.get(line);
+      if (mark === undefined) yield line.data;
+      else if (query.hasMarks) yield Buffer.from(`${JSON.stringify(mark)}\n`);
       isEmpty &&= line.isWarning === true;
     }
   } catch (error) {

@@ -72,7 +72,11 @@ export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
     const access = repositoryAccessOf(wholeOf(view), volume?.labels);
     const part = await volumesAccessOf(wholeOf(view), access, modules, signal);
     const backups = await modules.repositories.list(part, signal);
-    const views = volumeBackupViews(backups, access, { name, uid: volume?.data?.stamp.uid });
+    const last = volume?.lastBackup;
+    const sized = backups.map((each) =>
+      each.id === last?.id ? { sizeBytes: last.sizeBytes, ...each } : each,
+    );
+    const views = volumeBackupViews(sized, access, { name, uid: volume?.data?.stamp.uid });
     return json(views.filter(({ Origin }) => !view.whole || Origin === 'this volume'));
   });
   const tryOut = handlersOf(modules).reads(async (view, request, { dialer }) => {

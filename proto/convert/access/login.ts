@@ -1,5 +1,5 @@
 import type * as wire from '../../gen/shoal.ts';
-import type { AccessPort, Credential, User } from '../../types/access/login.ts';
+import { type AccessPort, type Credential, LOGIN_ADDRESSES, type User } from '../../types/access/login.ts';
 import { MAKERS, type Maker } from '../../types/access/maker.ts';
 import { rowConverter } from '../common.ts';
 import { flag, list, messageConverter, optional, since, text, uint32, uint64, word } from '../shape.ts';
@@ -45,6 +45,7 @@ export const credential = rowConverter<Credential, wire.Credential>('credential'
   maker: optional(maker),
   project: optional(text),
   origin: text,
+  address: optional(since(LOGIN_ADDRESSES, text)),
   secret: text,
   expiresAtMs: uint64,
 });

@@ -35,6 +35,8 @@ export interface User extends Stored {
   readonly secret?: string;
 }
 
+export const LOGIN_ADDRESSES = { release: '0.7.0', what: 'the address of a login' } as const;
+
 /** A proof of identity. It is valid while its row exists, until `expiresAtMs`. */
 export interface Credential extends Stored {
   readonly id: string;
@@ -54,6 +56,8 @@ export interface Credential extends Stored {
   readonly project?: string;
   /** What the credential was issued for, such as `password` or `token/ID`. For a token or an invitation, the caller's name. */
   readonly origin: string;
+  /** The IP address from which a login was made. */
+  readonly address?: string;
   /** The SHA-256 digest of a code, or of a certificate's public key. */
   readonly secret: string;
   readonly expiresAtMs: number;

@@ -48,7 +48,7 @@ export const anyCredential = object<Credential>(
     secret: text,
     expiresAtMs: count,
   },
-  { user: text, rights: anyRights, external, maker, project: text },
+  { user: text, rights: anyRights, external, maker, project: text, address: text },
 );
 
 const texts = fc.array(text, { maxLength: 3 });

@@ -45,7 +45,7 @@ async function changesImage({ t, cluster, page, visit }: Scene): Promise<void> {
   await enter(`${IMAGES}:2`);
   await dialog.getByText(`shoal service update --image ${IMAGES}:2 shop`).waitFor();
   await button(dialog, 'Update').click();
-  await dialog.getByText('running', { exact: true }).waitFor();
+  await dialog.getByText('shop has converged').waitFor();
   await button(dialog, 'Close').click();
   await page.getByRole('log').getByText('serving version 2').waitFor();
 }
@@ -104,9 +104,9 @@ async function runsJob({ cluster, page, visit }: Scene): Promise<void> {
   await cluster.docker('m1', ...CREATE, 'report', ...job, `${IMAGES}:1`, 'sh', '-c', 'exit 3');
   await visit('/services/report');
   await button(page, 'Run now').click();
-  await dialog.getByText('The job runs now').waitFor();
+  await dialog.getByText('The job report runs now').waitFor();
   await button(dialog, 'Run').click();
-  await dialog.getByText(/Last run: +failed.*non-zero exit \(3\)/).waitFor();
+  await dialog.getByText(/The job report has failed.*non-zero exit \(3\)/).waitFor();
   await button(dialog, 'Close').click();
 }
 

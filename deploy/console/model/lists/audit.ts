@@ -19,6 +19,31 @@ export function auditCommand(filters: AuditFilters): string {
   return shoalCommand(['audit'], filters);
 }
 
+export const PAGE_RECORDS = 100;
+const SKIP_MAX = 9_000;
+
+/** A page ends at `until`, without the last `skip` records of that time, which the newer page has. */
+export interface AuditPage {
+  readonly until: string;
+  readonly skip: number;
+}
+
+type Timed = Pick<AuditRecord, 'Time'>;
+
+export function auditPage({ until = '', skip = '' }: Readonly<Partial<Record<string, string>>>): AuditPage {
+  return { until, skip: until !== '' && /^\d+$/.test(skip) ? Math.min(Number(skip), SKIP_MAX) : 0 };
+}
+
+export function recordsOfPage<Row extends Timed>(records: readonly Row[], { until, skip }: AuditPage): Row[] {
+  return records.filter(({ Time }, at) => at < records.length - skip || Time !== until);
+}
+
+/** Returns the page before these records, which are all that the reply has. */
+export function olderPage(records: readonly Timed[]): AuditPage {
+  const until = records[0]?.Time ?? '';
+  return { until, skip: records.filter(({ Time }) => Time === until).length };
+}
+
 const TONES = { ok: 'done', failed: 'warning', refused: 'error' } as const;
 
 export function resultState({ Result, Status }: Pick<AuditRecord, 'Result' | 'Status'>): State {

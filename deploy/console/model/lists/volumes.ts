@@ -141,6 +141,14 @@ export function failoverChange(
   };
 }
 
+export function keepChange(name: string): Change<'POST /shoal/volumes/{name}/keep'> {
+  const accept = acceptanceOf('old-data', name);
+  return {
+    command: shoalCommand(['volume', 'keep', name], { accept }),
+    ...prepared('POST /shoal/volumes/{name}/keep', { name, query: { accept } }),
+  };
+}
+
 /** Returns what users notice of a backup that does not stop the tasks; undefined if it does. */
 export function backupNotice({ BackupMode, Users, Standby }: VolumeView): string | undefined {
   const services = Users.flatMap(({ Service, Bound }) => (Bound ? Service : [])).join(', ');

@@ -16,6 +16,7 @@ type Kinds = Partial<Record<ProblemView['Type'], Remedy['kind']>>;
 
 const OF_VOLUMES: Partial<Record<ProblemKind, Remedy['kind']>> = {
   'volume-lost': 'recover',
+  'volume-outdated': 'recover',
   'backup-failed': 'backup',
   'backup-overdue': 'backup',
   'move-failed': 'move',

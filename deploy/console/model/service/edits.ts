@@ -130,29 +130,10 @@ export function changing(name: string, before: ContainerForm, after: ContainerFo
   };
 }
 
-/** Returns the effects of an update that a forecast lacks: it has no schedules, and goes past the wait of canaries. */
-export function unforecastLines({ TaskTemplate: old }: ServiceSpecJson, after: ServiceSpecJson): string[] {
-  const { Labels = {}, TaskTemplate: now } = after;
-  const canaries = Labels['shoal.update.canary'];
-  const isForced = (now.ForceUpdate ?? 0) !== (old.ForceUpdate ?? 0);
-  if (Labels['shoal.schedule'] !== undefined)
-    return [
-      isForced ? 'The job runs now, or after its run in progress.' : 'The job does not run until it is due.',
-    ];
-  return canaries !== undefined && JSON.stringify(old) !== JSON.stringify(now)
+/** Returns what a forecast lacks, because it goes past the wait of canaries. */
+export function canaryLines({ TaskTemplate: old }: ServiceSpecJson, after: ServiceSpecJson): string[] {
+  const canaries = after.Labels?.['shoal.update.canary'];
+  return canaries !== undefined && JSON.stringify(old) !== JSON.stringify(after.TaskTemplate)
     ? [`Canaries (${canaries}) come first. The other tasks follow when these are promoted.`]
-    : [];
-}
-
-/** Warns if a service with one task gets more, which would write to the same volume. */
-export function sharingLines(before: ServiceSpecJson, after: ServiceSpecJson): string[] {
-  const [was = 0, will = 0] = [before, after].map(({ Mode }) => Mode.Replicated?.Replicas);
-  const shared = (after.TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Type, Source, ReadOnly }) =>
-    Type === 'volume' && Source && !ReadOnly && !Source.includes('{{') ? Source : [],
-  );
-  return was <= 1 && will > 1 && shared.length > 0
-    ? [
-        `All ${will} tasks would write to ${shared.join(', ')}. A database does not allow that: keep it at one task.`,
-      ]
     : [];
 }

@@ -11,6 +11,9 @@ export interface RevisionRow extends RevisionView {
   readonly changes: readonly FieldChange[] | undefined;
 }
 
+/** The counter that a restart raises. */
+export const RESTART_FIELD = 'TaskTemplate.ForceUpdate';
+
 /** It only repeats the image. */
 const IMAGE_LABEL = 'Labels.com.docker.stack.image';
 

@@ -18,14 +18,27 @@ import type { Column } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
 import { creationAction } from './creation.ts';
 
+const CLIENTS: Partial<Record<CredentialView['Kind'], string>> = {
+  session: 'browser',
+  certificate: 'command line',
+  link: 'unused link',
+};
+
 const COLUMNS: readonly Column<CredentialView>[] = [
   {
     heading: 'Name',
-    cell: (row) => withDetail(row.Name, isInUse(row) && 'you are logged in with it'),
+    cell: (row) =>
+      withDetail(
+        row.Name,
+        [CLIENTS[row.Kind], isInUse(row) && 'you are logged in with it'].filter(Boolean).join(' · '),
+      ),
     sortBy: ({ Name }) => Name,
   },
   { heading: 'Roles', cell: rolesText, sortBy: rolesText },
-  { heading: 'Origin', cell: ({ Origin }) => Origin },
+  {
+    heading: 'Origin',
+    cell: ({ Origin, Address }) => withDetail(Origin, Address && `from ${Address}`),
+  },
   {
     heading: 'Created',
     cell: ({ CreatedAt }) => h(Time, { at: CreatedAt }),
@@ -50,6 +63,9 @@ const COLUMNS: readonly Column<CredentialView>[] = [
   },
 ];
 
+const AFTER_A_LOGIN =
+  'The password, token or single sign-on behind it stays valid, and gives a new login. To lock a user out, remove the user.';
+
 const TOKENS = { id: 'tokens', label: 'Tokens' };
 const TABS = [TOKENS, { id: 'logins', label: 'Logins' }, { id: 'invitations', label: 'Invitations' }];
 
@@ -67,6 +83,7 @@ function revocation(row: CredentialView): Action {
   const lines = [
     `Nobody can use ${what} any more.`,
     ...(row.Kind === 'token' ? ['The logins that were made with it end, too.'] : []),
+    ...(nounOf(row) === 'login' ? [AFTER_A_LOGIN] : []),
   ];
   return {
     title: `Revoke ${what}`,
@@ -119,7 +136,7 @@ export function Tokens({ query }: ViewProps): Content {
       result: withData(result, (all) => rowsOf(all, current.id)),
       columns: COLUMNS,
       keyOf: ({ ID }) => ID,
-      textsOf: (row) => [row.Name, row.ID, row.Origin, rolesText(row)],
+      textsOf: (row) => [row.Name, row.ID, row.Origin, row.Address, rolesText(row)],
       empty: h(Empty, { icon: 'token', title: `No ${current.id}` }),
     }),
   );

@@ -6,6 +6,7 @@ import { useProjects } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hrefOf } from '../../model/address.ts';
 import { type GrantValues, invitationChange, invitationTexts } from '../../model/lists/access.ts';
+import type { RoleValues } from '../../model/lists/roles.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Command } from '../../parts/command.ts';
@@ -18,6 +19,7 @@ import { Empty, Notice } from '../../parts/states.ts';
 import type { Column } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
 import { creationAction } from './creation.ts';
+import { type RemovalValues, removalAction, roleAction } from './user-actions.ts';
 
 interface InviteValues {
   readonly resets: boolean;
@@ -40,18 +42,22 @@ const COLUMNS: readonly Column<UserView>[] = [
     cell: ({ CreatedAt }) => h(Time, { at: CreatedAt }),
     sortBy: ({ CreatedAt }) => CreatedAt,
   },
-  {
-    heading: 'Actions',
-    kind: 'actions',
-    cell: ({ Name }) =>
-      h(ActionButton<InviteValues>, {
-        label: 'New invitation',
-        kind: 'quiet',
-        right: 'administer',
-        action: () => inviteAgain(Name),
-      }),
-  },
 ];
+
+function actionsColumn(users: readonly UserView[], projects: readonly string[]): Column<UserView> {
+  const look = { kind: 'quiet', right: 'administer' } as const;
+  const cell = (user: UserView): Content => [
+    h(ActionButton<RoleValues>, { ...look, label: 'Change role', action: () => roleAction(user, projects) }),
+    h(ActionButton<InviteValues>, { ...look, label: 'New invitation', action: () => inviteAgain(user.Name) }),
+    h(ActionButton<RemovalValues>, {
+      ...look,
+      label: 'Remove',
+      icon: 'trash',
+      action: () => removalAction(user.Name, users),
+    }),
+  ];
+  return { heading: 'Actions', kind: 'actions', cell };
+}
 
 function invitation(code: CodeView): Content {
   const { link, command } = invitationTexts(code, location.origin);
@@ -106,7 +112,7 @@ export function Users(): Content {
     h(List<UserView>, {
       label: 'Users',
       result: withData(users, (all) => all.toSorted((a, b) => a.Name.localeCompare(b.Name))),
-      columns: COLUMNS,
+      columns: [...COLUMNS, actionsColumn(users.data ?? [], projects ?? [])],
       keyOf: ({ Name }) => Name,
       textsOf: (user) => [user.Name, rolesText(user)],
       empty: h(Empty, { icon: 'user', title: 'No users' }),

@@ -9,7 +9,7 @@ import { Badge } from '../../parts/badge.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { List, ListFilter, withData, withDetail } from '../../parts/list.ts';
 import { Page, Tabs, type ViewProps } from '../../parts/page.ts';
-import { Empty } from '../../parts/states.ts';
+import { Empty, Forbidden } from '../../parts/states.ts';
 import type { Column } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
 import { NoReceiver, Receivers, useReceivers } from './receivers.ts';
@@ -102,8 +102,8 @@ export function Alerts({ query }: ViewProps): Content {
         h(Empty, { icon: 'alert', title: 'No alert has ended within a week' }),
       ),
     ],
-    ['silences', h(Silences, {})],
-    ['receivers', h(Receivers, {})],
+    ['silences', h(isAdministrator ? Silences : Forbidden, {})],
+    ['receivers', h(isAdministrator ? Receivers : Forbidden, {})],
   ]);
   return h(
     Page,

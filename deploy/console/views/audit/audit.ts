@@ -7,8 +7,13 @@ import { useApi } from '../../client/use-api.ts';
 import { hrefOf, type Query, queryText } from '../../model/address.ts';
 import {
   type AuditFilters,
+  type AuditPage,
   auditCommand,
   auditFilters,
+  auditPage,
+  olderPage,
+  PAGE_RECORDS,
+  recordsOfPage,
   resultState,
   withoutExecStarts,
 } from '../../model/lists/audit.ts';
@@ -51,7 +56,7 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 function hrefWith(changes: Query): string {
-  return hrefOf(['audit'], { ...address.value.query, ...changes });
+  return hrefOf(['audit'], { ...address.value.query, skip: undefined, ...changes });
 }
 
 /** A link that adds its text to the filters. */
@@ -83,9 +88,9 @@ function FilterForm({ filters }: { readonly filters: AuditFilters }): Content {
     </form>`;
 }
 
-function records(view: AuditView, filters: AuditFilters): Content {
+function records(view: AuditView, filters: AuditFilters, page: AuditPage): Content {
   const { Records, More } = view;
-  const rows = withoutExecStarts(Records)
+  const rows = withoutExecStarts(recordsOfPage(Records, page))
     .map((record, at) => ({ ...record, key: `${at} ${record.Time}` }))
     .reverse();
   const empty = h(Empty, { icon: 'audit', title: 'No record matches' });
@@ -94,7 +99,7 @@ function records(view: AuditView, filters: AuditFilters): Content {
     ${h(Card, { isFlush: true }, h(Table<Row>, { label: 'Audit records', columns: COLUMNS, rows, keyOf: ({ key }) => key, empty }))}
     <div class="row">
       ${filters.until !== '' && html`<a class="button" href=${hrefWith({ until: undefined })}>Newest records</a>`}
-      ${More && html`<a class="button" href=${hrefWith({ until: Records[0]?.Time })}>Older records</a>`}
+      ${More && html`<a class="button" href=${hrefWith({ ...olderPage(Records) })}>Older records</a>`}
       <div class="end">${h(Command, { text: auditCommand(filters) })}</div>
     </div>`;
 }
@@ -102,7 +107,9 @@ function records(view: AuditView, filters: AuditFilters): Content {
 export function Audit({ query }: ViewProps): Content {
   const filters = auditFilters(query);
   const search = queryText(filters);
-  const result = useApi('GET /shoal/audit', { query: filters, everyMs: RELOAD_MS });
+  const page = auditPage(query);
+  const limit = `${PAGE_RECORDS + page.skip}`;
+  const result = useApi('GET /shoal/audit', { query: { ...filters, limit }, everyMs: RELOAD_MS });
   const actions = html`
     ${search !== '' && html`<a class="button quiet" href=${hrefOf(['audit'])}>Clear filters</a>`}
     ${h(Choice, { label: 'Period', options: PERIODS, value: query.since ?? '', onChange: (since) => setQuery({ since, until: undefined }) })}`;
@@ -110,6 +117,6 @@ export function Audit({ query }: ViewProps): Content {
     Page,
     { title: 'Audit', subtitle: 'Who has changed what, logged in, or been refused.', actions },
     h(FilterForm, { key: search, filters }),
-    loaded(result, (view) => records(view, filters)),
+    loaded(result, (view) => records(view, filters, page)),
   );
 }

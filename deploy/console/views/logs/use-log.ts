@@ -12,60 +12,62 @@ interface LogState {
 const RENDER_EVERY_MS = 200;
 const RETRY_MS = 3_000;
 
-/** Returns the last lines that match. The lines of an earlier search stay until those of the new one have arrived. */
-export function useLog(search: LogSearch, follows: boolean): LogState {
-  const [state, setState] = useState<LogState>({});
+/** Returns the last lines that match. While `isSearching`, they are still those of an earlier search. */
+export function useLog(search: LogSearch, follows: boolean): LogState & { readonly isSearching: boolean } {
+  const key = JSON.stringify([search, follows]);
+  const [state, setState] = useState<LogState & { readonly key?: string }>({});
   useEffect(() => {
     const ended = new AbortController();
     let latest: LogState | undefined;
     const render = (): void => {
-      if (latest !== undefined) setState(latest);
+      if (latest !== undefined) setState({ ...latest, log: latest.log && shownLog(latest.log, search), key });
       latest = undefined;
     };
     const timer = setInterval(render, RENDER_EVERY_MS);
-    const report = ({ log, failure }: LogState): void => {
-      latest = { log: log && shownLog(log, search), failure };
-    };
-    void keepReading(search, follows, report, ended.signal);
+    void keepReading(search, follows, (newest) => (latest = newest), ended.signal);
     return () => {
       clearInterval(timer);
       ended.abort();
     };
-  }, [JSON.stringify(search), follows]);
-  return state;
+  }, [key]);
+  return { ...state, isSearching: state.key !== key };
 }
 
-/** A stream that follows has no mark after the old lines, so these are read first, by a request that ends. */
+/**
+ * Each request reads the last lines again, and then follows them. No time could tell where to continue instead, because the
+ * lines of different tasks do not arrive in order of time.
+ */
 async function keepReading(
   search: LogSearch,
   follows: boolean,
   report: (state: LogState) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  let known: Log | undefined;
+  let shown: Log | undefined;
   while (!signal.aborted) {
-    const isFirst = known === undefined;
+    const request = new AbortController();
     try {
-      let log = known ?? EMPTY_LOG;
+      let log = EMPTY_LOG;
+      const query = logsQuery(search, Date.now(), follows);
       for await (const entries of jsonLines('GET /shoal/logs', {
-        query: logsQuery(search, Date.now(), known),
-        signal,
+        query,
+        signal: AbortSignal.any([signal, request.signal]),
       })) {
         log = withEntries(log, entries, search.tail + (search.skip ?? 0));
-        if (isFirst) continue;
-        known = log;
+        if (log.mark === undefined) continue;
+        shown = log;
         report({ log });
+        // The next request puts the node's lines in their places, and ends the warning.
+        if (log.mark === 'node-returned') break;
       }
-      known = log;
-      report({ log });
-      if (!follows || log.error !== undefined) return;
-      if (isFirst) continue;
+      if (!follows || log.error !== undefined) return report({ log });
     } catch (error) {
       const failure = asApiError(error);
-      report({ log: known, failure });
+      report({ log: shown, failure });
       if (failure.status >= 400 && failure.status < 500) return;
+    } finally {
+      request.abort();
     }
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-    if (known !== undefined) report({ log: known });
   }
 }

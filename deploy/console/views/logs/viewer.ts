@@ -4,6 +4,7 @@ import { address, setQuery } from '../../client/address.ts';
 import { useCell } from '../../client/cell.ts';
 import { counted, momentText } from '../../model/format.ts';
 import { type Log, type LogSearch, olderThan, shortTaskName, skipOf } from '../../model/logs.ts';
+import { Badge } from '../../parts/badge.ts';
 import { Button } from '../../parts/button.ts';
 import { Card } from '../../parts/card.ts';
 import { Checkbox, Choice, Filter } from '../../parts/field.ts';
@@ -17,7 +18,9 @@ type Query = Readonly<Partial<Record<string, string>>>;
 const LINES_MAX = 1_000;
 /** A search waits this long for the next key, because it occupies every node. */
 const TYPING_MS = 300;
-const UNTIL_NOW = { until: undefined, skip: undefined };
+/** Another search begins with the newest lines again. */
+const NEWEST = { before: undefined, skip: undefined };
+const UNTIL_NOW = { until: undefined, ...NEWEST };
 const RANGES = ['15m', '1h', '24h', '7d', { value: '', label: 'All' }];
 const MATCHES = [
   { value: '', label: 'Text', hint: 'Search the lines' },
@@ -27,11 +30,12 @@ const MATCHES = [
 
 /**
  * The output of services, stacks or tasks; without names, of all. The address holds the rest: `q`, `match`, `since`,
- * `until`, `skip`, `paused`, and `task` for one task.
+ * `until`, `paused`, `task` for one task, and `before` and `skip` for a page of older lines.
  */
 export function LogViewer({ names }: { readonly names: readonly string[] }): Content {
   const query: Query = useCell(address).query;
-  const { q, match, since, until, task, paused } = query;
+  const { q, match, since, task, paused } = query;
+  const until = query['before'] ?? query['until'];
   const search = {
     names: task ? [task] : names,
     text: q,
@@ -41,38 +45,40 @@ export function LogViewer({ names }: { readonly names: readonly string[] }): Con
     skip: skipOf(query),
     tail: LINES_MAX,
   };
-  const { log, failure } = useLog(search, !paused && !until);
+  const { log, failure, isSearching } = useLog(search, !paused && !until);
   const waiting = failure
     ? h(Failure, { error: failure })
     : html`<div class="card-body">${h(Skeleton, {})}</div>`;
   return html`
-    ${h(Toolbar, { query })}
+    ${h(Toolbar, { query, isSearching })}
     ${log && failure && h(Notice, { tone: 'warning' }, `New lines are missing: ${failure.message}`)}
     ${log?.error !== undefined && h(Notice, { tone: 'error' }, log.error)}
-    ${h(Card, { isFlush: true }, log ? result(log, search) : waiting)}`;
+    <div aria-busy=${isSearching}>${h(Card, { isFlush: true }, log ? result(log, search) : waiting)}</div>`;
 }
 
-function Toolbar({ query }: { readonly query: Query }): Content {
-  const { q = '', match = '', since = '', until, task, paused } = query;
+function Toolbar({ query, isSearching }: { readonly query: Query; readonly isSearching: boolean }): Content {
+  const { q = '', match = '', since = '', until, before, task, paused } = query;
   const [typed, setTyped] = useState(q);
   useLayoutEffect(() => setTyped(q), [q]);
   useEffect(() => {
-    const timer = setTimeout(() => typed !== q && setQuery({ q: typed, skip: undefined }), TYPING_MS);
+    const timer = setTimeout(() => typed !== q && setQuery({ q: typed, ...NEWEST }), TYPING_MS);
     return () => clearTimeout(timer);
   }, [typed]);
   const label = MATCHES.find(({ value }) => value === match)?.hint ?? 'Search the lines';
   const limit = (key: string, text: string): Content =>
-    h(Button, { label: text, icon: 'close', onClick: () => setQuery({ [key]: undefined, skip: undefined }) });
+    h(Button, { label: text, icon: 'close', onClick: () => setQuery({ [key]: undefined, ...NEWEST }) });
   const follow = (isOn: boolean): void => setQuery({ paused: isOn ? undefined : 1, ...UNTIL_NOW });
   const setRange = (value: string): void => setQuery({ since: value, ...UNTIL_NOW });
   return html`
     <div class="row">
       ${h(Filter, { label, value: typed, onChange: setTyped })}
-      ${h(Choice, { label: 'Kind of search', value: match, options: MATCHES, onChange: (value) => setQuery({ match: value, skip: undefined }) })}
+      ${h(Choice, { label: 'Kind of search', value: match, options: MATCHES, onChange: (value) => setQuery({ match: value, ...NEWEST }) })}
       ${task && limit('task', `Only ${shortTaskName(task)}`)}
       ${until && limit('until', `Until ${limitText(until)}`)}
+      ${before && limit('before', `Before ${limitText(before)}`)}
+      <span role="status">${isSearching && h(Badge, { tone: 'busy', text: 'searching' })}</span>
       <span class="end" />
-      ${h(Checkbox, { label: 'Follow', value: !paused && !until, onChange: follow })}
+      ${h(Checkbox, { label: 'Follow', value: !paused && !until && !before, onChange: follow })}
       ${h(Choice, { label: 'Time range', value: since, options: RANGES, onChange: setRange })}
     </div>`;
 }
@@ -83,16 +89,23 @@ function limitText(moment: string): string {
   return Number.isNaN(ms) ? moment : momentText(ms);
 }
 
+function emptyHint({ text, match, since }: LogSearch): string {
+  if (text && match === 'field')
+    return 'Only lines that are JSON objects have fields. For other lines, such as level=error, search the text.';
+  return text || since
+    ? 'Try another search, or a longer time.'
+    : 'No task has written a line that is still kept.';
+}
+
 function result(log: Log, search: LogSearch): Content {
   const { lines, warnings } = log;
-  const { text: q, match, since } = search;
+  const { text: q, match } = search;
   const isCut = lines.length === LINES_MAX;
-  const older = (): void => setQuery(olderThan(log, search));
-  const hint =
-    q || since ? 'Try another search, or a longer time.' : 'No task has written a line that is still kept.';
+  const { until: before, skip } = olderThan(log, search);
+  const older = (): void => setQuery({ before, skip });
   const list =
     lines.length === 0
-      ? h(Empty, { title: 'No lines' }, html`<p>${hint}</p>`)
+      ? h(Empty, { title: 'No lines' }, html`<p>${emptyHint(search)}</p>`)
       : h(LogLines, { label: 'Log', lines, searched: match ? '' : (q ?? '') });
   return html`
     ${list}

@@ -3,12 +3,14 @@ import { type Prepared, prepared } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
 import { DRAIN_LABELS } from '#proto/types/drain.ts';
 import { request, send } from '../../client/api.ts';
+import { followDrain } from '../../client/following.ts';
 import { commandLine } from '../../model/format.ts';
 import { availabilityCommand, joinCommand, joinTokenCommand } from '../../model/node/commands.ts';
 import { type Availability, summaryOf } from '../../model/node/node.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
 import { Command } from '../../parts/command.ts';
 import { Field } from '../../parts/field.ts';
+import { followed } from '../../parts/followed.ts';
 import { type Content, html } from '../../parts/html.ts';
 import type { IconName } from '../../parts/icon.ts';
 import { planOf } from '../../parts/plan.ts';
@@ -18,26 +20,26 @@ interface Change {
   readonly to: Availability;
   readonly verb: string;
   readonly icon: IconName;
+  /** For the node. The forecast tells what happens to tasks. */
   readonly effect: string;
-  /** Follows the node's name. */
-  readonly result: string;
+  /** Follows the node's name. A drain has none, because it takes time. */
+  readonly result?: string;
 }
 
 const CHANGES: readonly Change[] = [
   {
     ...{ to: 'active', verb: 'Activate', icon: 'play' },
-    effect: 'The node gets new tasks again. Tasks that run elsewhere stay there.',
+    effect: 'The node gets new tasks again.',
     result: 'is active.',
   },
   {
     ...{ to: 'pause', verb: 'Pause', icon: 'pause' },
-    effect: 'The node gets no new tasks. Those that it has keep running.',
+    effect: 'The node gets no new tasks.',
     result: 'is paused.',
   },
   {
     ...{ to: 'drain', verb: 'Drain', icon: 'leave' },
     effect: 'Its tasks leave, with their volumes. A task keeps running there until another node can take it.',
-    result: 'is being drained. Its page shows the tasks and volumes that are still there.',
   },
 ];
 
@@ -66,7 +68,7 @@ function availabilityAction(node: NodeJson, ref: string, { to, verb, effect, res
     plan: async (_, signal) => planOf([await updateOf(node.ID, to)], signal, { own: [effect] }),
     run: async () => {
       await send(await updateOf(node.ID, to));
-      return `${name} ${result}`;
+      return result === undefined ? followed(followDrain(node.ID, name)) : `${name} ${result}`;
     },
   };
 }

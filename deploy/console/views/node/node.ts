@@ -16,7 +16,7 @@ import type { Content } from '../../parts/html.ts';
 import { html } from '../../parts/html.ts';
 import { Meter } from '../../parts/meter.ts';
 import { Page, Tabs, type ViewProps } from '../../parts/page.ts';
-import { Empty, loaded } from '../../parts/states.ts';
+import { Empty, Forbidden, loaded } from '../../parts/states.ts';
 import type { Column } from '../../parts/table.ts';
 import { Table } from '../../parts/table.ts';
 import { LoadCharts } from '../service/load-charts.ts';
@@ -44,12 +44,12 @@ export function NodePage({ name, query }: ViewProps): Content {
     subtitle: [summary?.role, summary?.address].filter(Boolean).join(' · '),
     actions: result.data && availabilityButtons(result.data, name),
   };
-  const { id: current, view } = TABS.find(({ id }) => id === query.tab) ?? TABS[0];
-  const tabs = TABS.filter(({ right }) => may(right));
+  const { id: current, view, right } = TABS.find(({ id }) => id === query.tab) ?? TABS[0];
+  const tabs = TABS.filter((tab) => may(tab.right));
   return h(
     Page,
     page,
-    loaded(result, (node) => [h(Tabs, { tabs, current }), h(view, { node })]),
+    loaded(result, (node) => [h(Tabs, { tabs, current }), may(right) ? h(view, { node }) : h(Forbidden, {})]),
   );
 }
 

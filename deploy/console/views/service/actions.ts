@@ -1,14 +1,15 @@
 import { h } from 'preact';
 import { type Prepared, prepared, type ReplyOf } from '#proto/api/client.ts';
 import type { ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
+import type { PlanView } from '#proto/api/plans.ts';
 import type { RevisionView } from '#proto/api/services.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { request, send } from '../../client/api.ts';
-import { useStatus } from '../../client/live.ts';
-import { useApi } from '../../client/use-api.ts';
+import { followServices } from '../../client/following.ts';
 import { counted } from '../../model/format.ts';
 import {
   type ContainerForm,
+  canaryLines,
   changing,
   type Edit,
   environmentHint,
@@ -17,23 +18,18 @@ import {
   formOf,
   rollingBack,
   scaling,
-  sharingLines,
-  unforecastLines,
 } from '../../model/service/edits.ts';
-import { awaitedRun, changeState, tellingTasks } from '../../model/service/progress.ts';
-import { changesBetween } from '../../model/service/revisions.ts';
-import { runState } from '../../model/service/runs.ts';
-import { canRollBack, isJob, updateState } from '../../model/service/summary.ts';
+import { changesBetween, RESTART_FIELD } from '../../model/service/revisions.ts';
+import { canRollBack, isJob } from '../../model/service/summary.ts';
+import { succeeded } from '../../model/verdicts.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
-import { Badge } from '../../parts/badge.ts';
 import { Differences } from '../../parts/differences.ts';
 import { Checkbox, Field } from '../../parts/field.ts';
+import { followed } from '../../parts/followed.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { PlanLines, planOf } from '../../parts/plan.ts';
-import { loaded, Notice } from '../../parts/states.ts';
-import { Time } from '../../parts/time.ts';
+import { forecastOf, PlanLines, shownPlan } from '../../parts/plan.ts';
+import { Notice } from '../../parts/states.ts';
 import type { ServiceProps } from './context.ts';
-import { useServiceTasks } from './context.ts';
 
 interface Update {
   readonly current: ServiceJson;
@@ -45,6 +41,9 @@ interface Replicas {
   readonly replicas: string;
   readonly acceptsWriters?: boolean;
 }
+
+const SAME_VERSION =
+  'The last change was a restart, so a rollback would restore the same version. Restore an earlier one in the tab Revisions.';
 
 /** The buttons in the header of a service. */
 export function ServiceActions({ service, project }: ServiceProps): Content {
@@ -85,9 +84,10 @@ async function updateOf(
   return { current, body, update: prepared('POST /services/{id}/update', args) };
 }
 
-/** The spec on which a dialog's last plan was made. */
+/** A dialog's last plan, and the spec on which it was made. */
 interface Planned {
   spec?: ServiceSpecJson;
+  plan?: PlanView;
 }
 
 /** Throws if the service no longer has the spec of the plan. The managers refuse a later change, by the update's version. */
@@ -110,13 +110,20 @@ async function planUpdate(
   signal: AbortSignal,
 ): Promise<Content> {
   const { current, update, body } = await updateOf(service, edit);
-  if (!signal.aborted) planned.spec = current.Spec;
   const isRollback = edit.query?.['rollback'] !== undefined;
   const after = isRollback ? current.PreviousSpec : body;
-  const changes = changesBetween(current.Spec, after).filter(({ Field }) => !Field.endsWith('.ForceUpdate'));
-  const own = isRollback ? [] : unforecastLines(current.Spec, body);
-  const forecast = await planOf([update], signal, { own: [...sharingLines(current.Spec, body), ...own] });
+  const changes = changesBetween(current.Spec, after).filter(({ Field }) => Field !== RESTART_FIELD);
+  if (isRollback && changes.length === 0) throw new Error(SAME_VERSION);
+  const plan = await forecastOf([update], signal);
+  if (!signal.aborted) Object.assign(planned, { spec: current.Spec, plan });
+  const forecast = shownPlan(plan, { own: isRollback ? [] : canaryLines(current.Spec, body) });
   return html`<div class="column">${forecast}${changes.length > 0 && h(Differences, { changes })}</div>`;
+}
+
+function resultOf({ ID, Spec }: ServiceJson, { plan }: Planned, warnings?: readonly string[]): Content {
+  const waits = plan?.Services.some(({ Name, Runs }) => Name === Spec.Name && Runs === 'when-due');
+  const stored = succeeded(`The next run of ${Spec.Name} has the new settings.`);
+  return followed(waits ? () => Promise.resolve([stored]) : followServices([ID]), warnings);
 }
 
 /** Returns the parts of an action that sends an edit of the spec. */
@@ -130,7 +137,7 @@ function editing<Values extends object>(
     plan: (values, signal) => planUpdate(service, editOf(values), planned, signal),
     run: async (values) => {
       const { Warnings } = await send((await confirmedUpdateOf(service, editOf(values), planned)).update);
-      return h(Progress, { id: service.ID, warnings: Warnings ?? [] });
+      return resultOf(service, planned, Warnings ?? []);
     },
   };
 }
@@ -210,7 +217,7 @@ export function restore(service: ServiceJson, { Revision, Spec }: RevisionView):
       await confirmedUpdateOf(service, edit, planned);
       const args = { id: service.ID, query: { revision: Revision } };
       await request('POST /shoal/services/{id}/rollback', args);
-      return h(Progress, { id: service.ID, warnings: [] });
+      return resultOf(service, planned);
     },
   };
 }
@@ -227,38 +234,7 @@ export function promote({ ID, Spec }: ServiceJson, others: number): Action {
     plan: () => h(PlanLines, { lines }),
     run: async () => {
       await request('POST /shoal/services/{id}/promote', { id: ID });
-      return h(Progress, { id: ID });
+      return followed(followServices([ID]));
     },
   };
-}
-
-interface ProgressProps {
-  readonly id: string;
-  readonly warnings?: readonly string[];
-}
-
-/** The manager answers when it has stored a change. This shows what then comes of it. */
-function Progress({ id, warnings = [] }: ProgressProps): Content {
-  const result = useApi('GET /services/{id}', { id, on: ['service'] });
-  return html`
-    <p>The change is stored. The cluster carries it out, also if you close this.</p>
-    ${warnings.map((warning) => h(Notice, { tone: 'warning' }, warning))}
-    ${loaded(result, (service) => h(Effects, { service }))}`;
-}
-
-function Effects({ service }: { readonly service: ServiceJson }): Content {
-  const status = useStatus()?.Services.find(({ ID }) => ID === service.ID);
-  const { tasks = [], rows } = useServiceTasks(service);
-  const update = updateState(service);
-  const run = isJob(service.Spec) && awaitedRun(service, tasks);
-  const rollout = useApi('GET /shoal/services/{id}/rollout', { id: service.ID, on: ['service', 'task'] });
-  const reasons = tellingTasks(rollout.data ?? {}, rows.data ?? []).map(
-    ({ name, state, reason }) => html`<p>${name} ${h(Badge, state)} <span class="muted">${reason}</span></p>`,
-  );
-  const count = status && `${status.RunningTasks} of ${counted(status.DesiredTasks, 'task')} running`;
-  return html`
-    ${run && html`<p>Last run: ${h(Badge, runState(run))} started ${h(Time, { at: run.Started })} ${run.Error}</p>`}
-    ${status && !isJob(service.Spec) && html`<p class="row">Now: ${h(Badge, changeState(service, status.Health))} ${count}</p>`}
-    ${update && h(Notice, { tone: update.tone }, `Last update: ${update.text}`)}
-    ${reasons}`;
 }

@@ -4,7 +4,8 @@ import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { unacceptedOf } from '#proto/text/plans/dangers.ts';
 import { changeLines, removalLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { request } from '../../client/api.ts';
-import { bytesText, counted } from '../../model/format.ts';
+import { followDeployments, followRemoval, followServices } from '../../client/following.ts';
+import { bytesText } from '../../model/format.ts';
 import { noticesOf } from '../../model/notices.ts';
 import { abortCommand, rollBackCommand } from '../../model/stack/commands.ts';
 import { abortLines, versionText } from '../../model/stack/deployments.ts';
@@ -12,6 +13,7 @@ import { type Action, ActionButton } from '../../parts/action.ts';
 import type { ButtonProps } from '../../parts/button.ts';
 import { Facts } from '../../parts/card.ts';
 import { type Accepted, dangerBoxes } from '../../parts/dangers.ts';
+import { followed } from '../../parts/followed.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { PlanLines } from '../../parts/plan.ts';
 
@@ -61,7 +63,7 @@ function removePreview(name: string): Action {
         name,
         query: { volumes: true, 'planned-on': plannedOn },
       });
-      return `${name} is being removed.`;
+      return followed(followRemoval(name));
     },
   };
 }
@@ -114,17 +116,14 @@ function rollBack(stack: string, number: number | undefined): Action<Accepted> {
         name: stack,
         query: { ...query, accept: accepted.join() || undefined, 'planned-on': plannedOn },
       };
-      return rollBackText((await request(line, args)) as StackRollbackView);
+      const { Deployment, Services, Warnings } = (await request(line, args)) as StackRollbackView;
+      const follow =
+        Deployment === undefined
+          ? followServices(Services)
+          : followDeployments(stack, [Deployment], 'succeeded');
+      return followed(follow, Warnings);
     },
   };
-}
-
-function rollBackText({ Deployment, Restores, Services, Warnings }: StackRollbackView): string {
-  const started =
-    Deployment === undefined
-      ? `${counted(Services.length, 'service')} got the settings of deployment ${Restores}.`
-      : `Deployment ${Deployment} has begun to restore deployment ${Restores}.`;
-  return [started, ...Warnings].join(' ');
 }
 
 function abort(stack: string, numbers: readonly number[]): Action {
@@ -144,7 +143,7 @@ function abort(stack: string, numbers: readonly number[]): Action {
     },
     run: async () => {
       const { Deployments } = await request('POST /shoal/stacks/{name}/abort', { name: stack });
-      return `Deployment ${Deployments.join(', ')} is aborted, and its services are rolling back.`;
+      return followed(followDeployments(stack, Deployments, 'aborted'));
     },
   };
 }

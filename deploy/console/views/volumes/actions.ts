@@ -3,7 +3,9 @@ import type { Prepared } from '#proto/api/client.ts';
 import type { RestorePlan } from '#proto/api/restores.ts';
 import type { BackupView, OperationView, StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { isLost, liveWarning, operationText } from '#proto/text/volumes.ts';
+import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { request, send } from '../../client/api.ts';
+import { followOperation, followTasksOf } from '../../client/following.ts';
 import { useStatus } from '../../client/live.ts';
 import type { Loading } from '../../client/use-api.ts';
 import { useApi } from '../../client/use-api.ts';
@@ -11,6 +13,7 @@ import { bytesText, relativeText } from '../../model/format.ts';
 import {
   backupNotice,
   failoverChange,
+  keepChange,
   type MoveValues,
   moveChange,
   operationChange,
@@ -20,14 +23,16 @@ import {
   restoreLack,
   restoreLines,
 } from '../../model/lists/volumes.ts';
+import { succeeded } from '../../model/verdicts.ts';
 import type { Action } from '../../parts/action.ts';
 import { ActionButton } from '../../parts/action.ts';
-import { dangerBoxes } from '../../parts/dangers.ts';
+import { type Accepted, dangerBoxes } from '../../parts/dangers.ts';
 import { Checkbox, Field } from '../../parts/field.ts';
+import { followed } from '../../parts/followed.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Meter } from '../../parts/meter.ts';
 import { PlanLines, planOf } from '../../parts/plan.ts';
-import { loaded, Notice } from '../../parts/states.ts';
+import { Notice } from '../../parts/states.ts';
 import { Time } from '../../parts/time.ts';
 
 interface NodeFieldProps {
@@ -56,7 +61,7 @@ function NodeField({ except, ...input }: NodeFieldProps): Content {
 }
 
 async function begin(change: Prepared<StartedView>): Promise<Content> {
-  return h(Followed, { started: await send(change) });
+  return followed(followOperation(await send(change)));
 }
 
 export function moveAction({ Name, Node }: VolumeView): Action<MoveValues> {
@@ -167,11 +172,41 @@ function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly
   };
 }
 
-/** Returns the button that continues from the newest copy of a lost volume, if it has one. */
+function keepAction(volume: VolumeView): Action<Accepted> {
+  const { Name, Message = '' } = volume;
+  const [change, danger] = [keepChange(Name), acceptanceOf('old-data', Name)];
+  const lines = ['Its tasks continue with the older data, and without the later writes.'];
+  return {
+    title: `Keep the older data of ${Name}`,
+    confirm: 'Keep',
+    isDangerous: true,
+    initial: { accepted: [] },
+    fields: (values, set) => dangerBoxes([danger], values, set),
+    hasOpenDanger: ({ accepted }) => !accepted.includes(danger),
+    command: () => change.command,
+    plan: () => h(PlanLines, { lines, warnings: [Message] }),
+    run: async () => {
+      const kept = (await send(change)).Volumes.map((each) =>
+        succeeded(`Volume ${each} continues with the older data.`),
+      );
+      const tasks = followTasksOf(volume);
+      return followed(async (signal) => [...kept, ...(await tasks(signal))]);
+    },
+  };
+}
+
+/** Returns the button that continues a lost volume from its newest copy, or an outdated one from its older data. */
 export function recoveryButton(volume: VolumeView, project: string | undefined, suffix = ''): Content {
-  const { Recovery, LastBackup, Operation } = volume;
-  if (!isLost(volume) || Operation !== undefined) return undefined;
+  const { State, Recovery, LastBackup, Operation } = volume;
   const look = { right: 'deploy', project } as const;
+  if (State === 'outdated')
+    return h(ActionButton<Accepted>, {
+      ...look,
+      label: `Keep older data${suffix && ` of${suffix}`}`,
+      icon: 'play',
+      action: () => keepAction(volume),
+    });
+  if (!isLost(volume) || Operation !== undefined) return undefined;
   if (Recovery === 'failover')
     return h(ActionButton<{ readonly takesOld: boolean }>, {
       ...look,
@@ -184,28 +219,27 @@ export function recoveryButton(volume: VolumeView, project: string | undefined, 
   return h(ActionButton<RestoreValues>, { ...look, label: `Restore${suffix}`, icon: 'undo', action });
 }
 
-export function cancelAction({ Name }: VolumeView, kind: string): Action {
-  const change = operationChange(Name, 'cancel');
+export function cancelAction(name: string, { Kind: kind, Recurs, Reason }: OperationView): Action {
+  const change = operationChange(name, 'cancel');
+  const warnings = Recurs
+    ? [`The managers will begin the ${kind} again, as long as its cause lasts: ${Reason}.`]
+    : [];
   return {
-    title: `End the ${kind} of ${Name}`,
+    title: `End the ${kind} of ${name}`,
     confirm: `End the ${kind}`,
     initial: {},
     command: () => change.command,
-    plan: () =>
-      h(PlanLines, { lines: [`The ${kind} ends. The data stays as it was, and its tasks run there.`] }),
-    run: () => send(change).then(() => `The ${kind} has ended.`),
+    plan: () => h(PlanLines, { lines: [`This ${kind} ends. The data stays as it was.`], warnings }),
+    run: async () => {
+      await send(change);
+      return h(
+        Notice,
+        { tone: Recurs ? 'warning' : 'good' },
+        [`This ${kind} has ended.`, ...warnings].join(' '),
+      );
+    },
   };
 }
-
-const DONE = {
-  move: 'has moved to',
-  backup: 'was backed up on',
-  standby: 'was copied to',
-  failover: 'continues on',
-  restore: 'is restored on',
-  reset: 'is empty on',
-  remove: 'is removed from',
-};
 
 export function useVolume(name: string): Loading<VolumeView> {
   return useApi('GET /shoal/volumes/{name}', { name, on: ['volume', 'node', 'cluster'] });
@@ -220,15 +254,4 @@ export function Progress({ operation }: { readonly operation: OperationView }): 
       <span class="muted small">Started ${h(Time, { at: StartedAt })}: ${Reason}</span>
     </div>`;
   return h(Notice, { tone: 'busy' }, content);
-}
-
-/** Follows an operation that a dialog has begun, until its outcome. */
-function Followed({ started }: { readonly started: StartedView }): Content {
-  return loaded(useVolume(started.Volume), ({ Name, Operation, Outcomes }) => {
-    const outcome = Outcomes.find(({ ID }) => ID === started.OperationID);
-    if (outcome?.Error !== undefined)
-      return h(Notice, { tone: 'error' }, `The ${outcome.Kind} was not completed: ${outcome.Error}`);
-    if (outcome) return h(Notice, { tone: 'good' }, `Volume ${Name} ${DONE[outcome.Kind]} ${outcome.Node}.`);
-    return html`${Operation && h(Progress, { operation: Operation })}<p class="muted">It continues if you close this dialog.</p>`;
-  });
 }

@@ -1,6 +1,5 @@
 import { h } from 'preact';
 import type { BackupView, CopyView, OutcomeView, VolumeView } from '#proto/api/volumes.ts';
-import { isLost } from '#proto/text/volumes.ts';
 import { stackOf } from '#proto/types/stacks.ts';
 import { useProjectOf } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';
@@ -89,13 +88,13 @@ export function Volume({ name }: ViewProps): Content {
 
 function actions(volume: VolumeView, project: string): Content {
   const access = { right: 'deploy', project } as const;
-  const kind = volume.Operation?.Kind;
-  if (kind !== undefined)
+  const { Operation } = volume;
+  if (Operation !== undefined)
     return h(ActionButton, {
       ...access,
-      label: `End the ${kind}`,
+      label: `End the ${Operation.Kind}`,
       icon: 'close',
-      action: () => cancelAction(volume, kind),
+      action: () => cancelAction(volume.Name, Operation),
     });
   if (volume.State !== 'ready') return recoveryButton(volume, project);
   return [
@@ -121,7 +120,7 @@ function notices(volume: VolumeView): Content {
   ];
   return [
     Operation && h(Progress, { operation: Operation }),
-    Message && h(Notice, { tone: isLost(volume) ? 'error' : 'neutral' }, Message),
+    Message && h(Notice, { tone: volumeState(volume).tone === 'error' ? 'error' : 'neutral' }, Message),
     backupFaultsOf(volume).map(({ message }) => h(Notice, { tone: 'error' }, message)),
     warnings.map((warning) => warning && h(Notice, { tone: 'warning' }, warning)),
   ];
@@ -188,7 +187,7 @@ const COLUMNS: readonly Column<BackupView>[] = [
   {
     heading: 'Size',
     kind: 'number',
-    cell: ({ SizeBytes }) => sizeText(SizeBytes),
+    cell: ({ SizeBytes }) => (SizeBytes === undefined ? muted('not recorded') : sizeText(SizeBytes)),
   },
 ];
 

@@ -54,14 +54,20 @@ test('control characters become text, and a long line is cut', (t) => {
   );
 });
 
-test('a search names its range, and follows from the nanosecond after the last line', (t) => {
+test('a search names its range, and asks for marks if it follows', (t) => {
   const search = { names: ['a&b', 'c'], text: 'status>=500', match: 'field', since: '1h', tail: 10 };
   const common = ['tail=10', 'field=status>=500', 'ignore-case=true'];
-  t.deepEqual(queryOf(logsPath(search, NOW_MS)), [...common, 'since=1769860800', 'name=a&b', 'name=c']);
-  t.deepEqual(queryOf(logsPath({ ...search, names: [] }, NOW_MS, withEntries(EMPTY_LOG, [line('a')], 1))), [
+  t.deepEqual(queryOf(logsPath(search, NOW_MS, false)), [
     ...common,
-    'since=1769864399.000000000',
+    'since=1769860800',
+    'name=a&b',
+    'name=c',
+  ]);
+  t.deepEqual(queryOf(logsPath({ ...search, names: [] }, NOW_MS, true)), [
+    ...common,
+    'since=1769860800',
     'follow=true',
+    'marks=true',
   ]);
   t.is(unixSeconds('2026-01-31T13:00:00.000000007Z', 0), '1769864400.000000007');
   t.is(unixSeconds('yesterday', NOW_MS), 'yesterday');
@@ -80,7 +86,7 @@ test('older lines: each line is shown once, also if more than a page of them hav
     line(`${at}`, `2026-01-31T12:00:0${second}Z`),
   );
   const page = (search: LogSearch): Log => {
-    const tail = Number(/tail=(\d+)/.exec(logsPath(search, NOW_MS))?.[1]);
+    const tail = Number(/tail=(\d+)/.exec(logsPath(search, NOW_MS, false))?.[1]);
     const found = all.filter(({ time }) => time <= (search.until ?? time));
     return shownLog(withEntries(EMPTY_LOG, found, tail), search);
   };
@@ -91,7 +97,7 @@ test('older lines: each line is shown once, also if more than a page of them hav
     return log.lines.map(({ text }) => text).join();
   });
   t.deepEqual(pages, ['8,9,10', '5,6,7', '2,3,4', '0,1']);
-  const queries = [{ skip: '7' }, ...['7', '-1', '9'.repeat(30)].map((skip) => ({ until: '1h', skip }))];
+  const queries = [{ skip: '7' }, ...['7', '-1', '9'.repeat(30)].map((skip) => ({ before: '1h', skip }))];
   t.deepEqual(queries.map(skipOf), [0, 7, 0, 90_000]);
 });
 

@@ -2,6 +2,7 @@ import test from 'ava';
 import { commandLine } from '#deploy/console/model/format.ts';
 import { loadCharts, marksOf } from '#deploy/console/model/service/charts.ts';
 import {
+  canaryLines,
   changing,
   environmentHint,
   forcing,
@@ -9,9 +10,7 @@ import {
   formOf,
   rollingBack,
   scaling,
-  unforecastLines,
 } from '#deploy/console/model/service/edits.ts';
-import { awaitedRun, changeState, tellingTasks } from '#deploy/console/model/service/progress.ts';
 import { changesBetween, outcomeState, revisionRows } from '#deploy/console/model/service/revisions.ts';
 import { runRange, runsOf } from '#deploy/console/model/service/runs.ts';
 import { canRollBack, imageText } from '#deploy/console/model/service/summary.ts';
@@ -270,41 +269,15 @@ test('edits: a rollback is refused after another one, which has made the bad spe
   );
 });
 
-test('edits: a plan tells of canaries, and whether a scheduled job runs', (t) => {
+test('edits: a plan tells of canaries', (t) => {
   const linesOf = (label: string, apply: (spec: ServiceSpecJson) => ServiceSpecJson): string => {
     const spec = { ...SPEC, Labels: { [label]: '1' } };
-    return unforecastLines(spec, apply(spec)).join();
+    return canaryLines(spec, apply(spec)).join();
   };
   const change = changing('web', formOf(CONTAINER), { image: 'web:2', env: '' }).apply;
   t.regex(linesOf('shoal.update.canary', change), /^Canaries \(1\) come first/);
   t.is(linesOf('shoal.update.canary', scaling('web', 3).apply), '');
   t.is(linesOf('other', change), '');
-  t.regex(linesOf('shoal.schedule', forcing('web').apply), /^The job runs now/);
-  t.regex(linesOf('shoal.schedule', change), /^The job does not run/);
-});
-
-test('progress: old tasks and earlier runs are not the success of a change', (t) => {
-  const stateIn = (State: string): string =>
-    changeState(
-      { ...SERVICE, UpdateStatus: { State: State as UpdateState, StartedAt: at(0), Message: '' } },
-      'running',
-    ).text;
-  t.deepEqual(['updating', 'paused', 'completed'].map(stateIn), ['updating', 'paused', 'running']);
-  const failed = 'f'.repeat(25);
-  const rows = rowsOf([
-    task('a', 'running', 1),
-    task('b', 'preparing', 2),
-    task('c', 'failed', 1),
-    task(failed, 'failed', 1),
-  ]);
-  t.deepEqual(
-    tellingTasks({ Cause: { Kind: 'task-ended', Message: '', TaskID: failed } }, rows).map(({ id }) => id),
-    [failed, 'b'],
-  );
-  const tasks = [task('a', 'complete', 1, { JobIteration: { Index: 0 } })];
-  const resultOf = (Index: number): unknown =>
-    awaitedRun({ ...SERVICE, JobStatus: { JobIteration: { Index } } }, tasks)?.Result;
-  t.deepEqual([0, 1].map(resultOf), ['completed', undefined]);
 });
 
 test('revisions: a rotated secret is shown by its name, id and file', (t) => {

@@ -187,3 +187,18 @@ test('search: one user cannot take all searches of the nodes', async (t) => {
   await first.return(undefined);
   t.is((await open('ann'))[0], 'line');
 });
+
+test('search: marks tell the end of the older lines, and the return of a node', async (t) => {
+  await using at = await openTestStoreWith(NODES.slice(0, 1));
+  async function* n1({ sinceNs }: LogSearchRequest): ReturnType<Answer> {
+    yield* sinceNs === '' ? [sent(1, 'old'), sent(2)] : [sent(3, 'new', false)];
+    throw new ShoalError('UNAVAILABLE', 'broken');
+  }
+  t.deepEqual(await search(at, { n1 }, { follow: true, tail: 5, hasMarks: true }, 5), [
+    'old',
+    '{"mark":"caught-up"}',
+    '{"warning":"the logs of node n1 are missing: broken","node":"n1"}',
+    '{"mark":"node-returned"}',
+    'new',
+  ]);
+});

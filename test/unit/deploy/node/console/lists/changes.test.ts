@@ -7,9 +7,11 @@ import {
 } from '#deploy/console/model/lists/access.ts';
 import { silenceChange, unsilenceChange } from '#deploy/console/model/lists/alerts.ts';
 import { auditCommand, auditFilters } from '#deploy/console/model/lists/audit.ts';
+import { ADMINISTRATOR, roleChange } from '#deploy/console/model/lists/roles.ts';
 import { renewalChange } from '#deploy/console/model/lists/routes.ts';
-import { rotationChange } from '#deploy/console/model/lists/secrets.ts';
+import { rotationChange, secretCreation } from '#deploy/console/model/lists/secrets.ts';
 import {
+  keepChange,
   moveChange,
   operationChange,
   restoreChange,
@@ -30,7 +32,11 @@ test('shoal accepts the command of every action', (t) => {
     operationChange('data', 'cancel'),
     restoreChange('data', { ID: '12ab' }, { ...RESTORE, replaces: false, node: 'w1' }),
     renewalChange('*.shop.test'),
-    rotationChange('key', 'value'),
+    rotationChange('key', { text: 'value' }),
+    secretCreation({ name: 'key', project: 'shop', value: { file: 'my key.pem', bytes: new Uint8Array(1) } }),
+    keepChange('data'),
+    ...['none', 'administrator'].map((role) => roleChange('ann', { scope: ADMINISTRATOR, role })),
+    ...['none', 'viewer'].map((role) => roleChange('ann', { scope: '*', role })),
     silenceChange(SILENCE),
     silenceChange({ name: 'w2', project: 'shop', kind: 'node-down', length: '2h', comment: 'new disk' }),
     unsilenceChange('abc'),
@@ -49,7 +55,7 @@ test('shoal accepts the command of every action', (t) => {
 });
 
 test('a rotation has the value in its request, as UTF-8, and not in its command', (t) => {
-  t.like(rotationChange('key', 'pässword\n'), {
+  t.like(rotationChange('key', { text: 'pässword\n' }), {
     command: 'shoal secret rotate key FILE',
     body: { Data: Buffer.from('pässword\n').toString('base64') },
   });
