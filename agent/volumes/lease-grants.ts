@@ -68,7 +68,6 @@ export class LeaseGrants {
     signal: AbortSignal | undefined,
   ): Promise<readonly string[]> {
     const { clock, log } = this.#modules;
-    if (leases.length === 0) return [];
     const names = leases.map(({ name }) => name);
     const [askedAtMs, late] = [clock.monotonicMs(), new AbortController()];
     const cancel = clock.timer(ASK_MS_MAX, () => late.abort(new Error('no response in time')));

@@ -3,17 +3,24 @@ import type { Log } from '#proto/base/log.ts';
 import { unlessLate } from '#proto/base/wake.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { type AskForLeases, LeaseGrants } from './lease-grants.ts';
-import { keptOf, type LeaseTerms } from './plan/lease-terms.ts';
+import { type KeptTerms, keptOf, keptTasksOf } from './plan/lease-terms.ts';
 
 /** What the daemon tells its lease keeper. */
-export interface KeeperOrders extends Pick<LeaseTerms, 'held' | 'watched'> {
+export interface KeeperOrders extends KeptTerms {
   /** When the daemon was last granted all leases, by its own clock. The keeper only watches it change. */
   readonly renewedAtMs?: number | undefined;
 }
 
+/** What a lease keeper tells the managers with each request. */
+export interface KeeperReport {
+  /** The volumes whose tasks run and can write. A manager records that, which holds their replacement back. */
+  readonly serving: string[];
+  /** The tasks that run. A manager returns the addresses of their clients. */
+  readonly taskIds: TaskId[];
+}
+
 export interface LeaseKeeperModules {
-  /** `serving` names the volumes whose tasks run and can write. A manager records that, which holds their failover back. */
-  readonly ask: (serving: readonly string[]) => AskForLeases;
+  readonly ask: (report: KeeperReport) => AskForLeases;
   readonly isRunning: (taskId: TaskId) => boolean;
   /** Lets the packets of a task pass for `leftMs()`. Throws if it has no fence: the daemon may just have removed that. */
   readonly extendFence: (taskId: TaskId, leftMs: () => number) => Promise<void>;
@@ -34,8 +41,8 @@ const PROBE_WAIT_MS = 1_000;
 const PROBE_AGE_MS_MAX = 15_000;
 
 /**
- * Renews the leases of running tasks while the daemon does not, in a process of its own. It asks the same nodes under the same
- * rules as the daemon (leases.ts), so a failover need not know of it.
+ * Reports the tasks that data binds to this node, and renews their leases, while the daemon does not. It asks the same nodes under
+ * the same rules as the daemon (leases.ts), so a failover need not know of it.
  */
 export class LeaseKeeper {
   readonly #modules: LeaseKeeperModules;
@@ -92,14 +99,14 @@ export class LeaseKeeper {
     onRound?.();
     const hasDisk = await this.#hasWorkingDisk();
     // No `await` between here and the requests: see `follow`.
+    const running = keptTasksOf(this.#orders).filter(isRunning);
+    if (running.length === 0) return;
     const held = keptOf(this.#orders).filter(({ taskIds }) => taskIds.some(isRunning));
-    const serving = held.filter(({ taskIds }) =>
-      taskIds.some((id) => isRunning(id) && !this.#failed.has(id)),
-    );
-    await this.#grants.renew(held, ask(hasDisk ? serving.map(({ name }) => name) : []));
-    const running = new Set(held.flatMap(({ taskIds }) => taskIds.filter(isRunning)));
+    const taskIds = running.filter((id) => !this.#failed.has(id));
+    const serving = held.filter((each) => hasDisk && each.taskIds.some((id) => taskIds.includes(id)));
+    await this.#grants.renew(held, ask({ serving: serving.map(({ name }) => name), taskIds }));
     this.#failed.clear();
-    await Promise.all([...running].map((id) => this.#extendFence(id)));
+    await Promise.all(running.map((id) => this.#extendFence(id)));
   }
 
   async #extendFence(id: TaskId): Promise<void> {

@@ -9,7 +9,7 @@ import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { ASK_MS_MAX, type AskForLeases, LeaseGrants } from './lease-grants.ts';
 import type { KeeperOrders } from './lease-keeper.ts';
-import { keptOf, type LeaseTerms, NO_TERMS, nextTerms } from './plan/lease-terms.ts';
+import { keepsAnything, type LeaseTerms, NO_TERMS, nextTerms } from './plan/lease-terms.ts';
 import type { StepRunner } from './step-runner.ts';
 
 export interface LeasesModules {
@@ -70,7 +70,7 @@ export class Leases implements AsyncDisposable {
     this.#peers = assigned.peers;
     const next = { ...this.#terms, ...nextTerms(this.#terms, assigned) };
     // Also if the terms stay: a task may have got its process.
-    if (keptOf(next).length + keptOf(this.#terms).length > 0) void this.#instructions.run();
+    if (keepsAnything(next) || keepsAnything(this.#terms)) void this.#instructions.run();
     if (sameValue(next, this.#terms)) return;
     this.#change({ ...next, version: assigned.version });
     void this.#renewals.run();
@@ -160,9 +160,9 @@ export class Leases implements AsyncDisposable {
     const { ask, clock, log } = this.#modules;
     const { held, released } = this.#terms;
     this.#cancelTimer?.();
-    if (this.#stopping.signal.aborted || keptOf(this.#terms).length + released.length === 0) return;
+    if (this.#stopping.signal.aborted || !(keepsAnything(this.#terms) || released.length > 0)) return;
     this.#cancelTimer = clock.timer(RENEW_EVERY_MS, () => void this.#renewals.run());
-    if (await this.#grants.renew(held, ask, this.#stopping.signal)) this.#renewedAtMs = clock.monotonicMs();
+    if (held.length === 0 || (await this.#grants.renew(held, ask, this.#stopping.signal))) this.#renewedAtMs = clock.monotonicMs();
     void this.#instructions.run();
     const failure = await this.#applyFences();
     if (failure !== undefined && failure !== this.#failure)
@@ -173,8 +173,8 @@ export class Leases implements AsyncDisposable {
   /** Returns the failure. */
   async #instructKeeper(): Promise<string | undefined> {
     const { instructKeeper, log } = this.#modules;
-    const { held, watched } = this.#terms;
-    const orders = { held, ...(watched && { watched }), renewedAtMs: this.#renewedAtMs };
+    const { held, watched, tied } = this.#terms;
+    const orders = { held, ...(watched && { watched }), ...(tied && { tied }), renewedAtMs: this.#renewedAtMs };
     const failure = await instructKeeper(orders).then(() => undefined, messageOf);
     if (failure !== undefined && failure !== this.#keeperFailure)
       log.warn('cannot instruct the lease keeper, retrying', { err: failure });

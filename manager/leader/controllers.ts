@@ -31,6 +31,7 @@ import { volumeOperationController } from '../orchestrator/volumes/operations/ad
 import { volumeRelocationController } from '../orchestrator/volumes/operations/automatic.ts';
 import { backupScheduleController } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import { loadController } from '../orchestrator/volumes/operations/loads.ts';
+import { servedTasksController } from '../orchestrator/volumes/operations/serving.ts';
 import { standbyController } from '../orchestrator/volumes/operations/standby.ts';
 import { volumeController } from '../orchestrator/volumes/records.ts';
 
@@ -61,6 +62,7 @@ export const CORE_CONTROLLERS: readonly Controller[] = [
   volumeRelocationController,
   backupScheduleController,
   standbyController,
+  servedTasksController,
   autoscaleController,
   rollingController,
   handoverController,

@@ -1,6 +1,7 @@
 import type { Node, Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
@@ -42,13 +43,17 @@ function planDown(view: StoreView, node: Node, nowMs: number): Plan {
     const changes = active.filter((task) => !mayContinue(view, task)).map(stop);
     return joinPlans([{ changes }, waitUntil(overMs)]);
   }
-  const isGivenUp = (task: Task): boolean =>
-    !mayContinue(view, task) ||
-    !(task.status.hasWrittenFiles || boundVolumesOf(view, task).some(({ data }) => data?.nodeId === node.id));
+  const isGivenUp = (task: Task): boolean => !mayContinue(view, task) || !hasDataOnNode(view, task);
   const lost = tasks
     .filter(isGivenUp)
     .map((task) => orphan(task, nowMs, 'Task belonged to a node that has been down for 24 hours'));
   return { changes: [...active.filter(isGivenUp).map(stop), ...lost] };
+}
+
+function hasDataOnNode(view: StoreView, task: Task): boolean {
+  const spec = view.services.get(task.serviceId)?.spec;
+  if (task.status.hasWrittenFiles || (spec && tiedNodeOf(spec) === task.nodeId)) return true;
+  return boundVolumesOf(view, task).some(({ data }) => data?.nodeId === task.nodeId);
 }
 
 /** Whether a task may keep running if its node returns before a successor runs. */

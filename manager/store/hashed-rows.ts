@@ -40,6 +40,7 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
       firstStart: undefined,
       lastPause: undefined,
       servedAtMs: undefined,
+      servedTaskIds: undefined,
       mark: undefined,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined, series: undefined, mark: undefined },
       losses: undefined,

@@ -5,7 +5,7 @@ import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
-import type { NodeId } from '#proto/types/ids.ts';
+import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { RUNS_PER_NODE_MAX, type StorageRun } from '#proto/types/volumes/connections.ts';
 import { repositoryOfVolume } from '#proto/types/volumes/repository.ts';
@@ -71,17 +71,16 @@ export function volumeService(modules: Modules & PartsModules): Implementation<'
 export function leaseService(modules: Modules): Implementation<'VolumeLeases'> {
   const api = { routes: volumeCallRoutes(handlersOf(modules)), permits: modules.permits };
   return {
-    async renew({ names, serving }, call) {
+    async renew({ names, serving, taskIds }, call) {
       const view = await freshView(requireManager(modules), modules.clock, call.signal);
       const nodeId = memberOf(view, call);
       const granted = names.filter((name) => leaseHolderOf(view.volumes.get(name)) === nodeId);
-      if (serving.length === 0) return { names: granted, serving: [], addresses: [] };
-      const body: ServingReport = { nodeId, names: serving };
+      const body: ServingReport = { nodeId, names: serving, taskIds: taskIds as TaskId[] };
       const change = { caller: ADMINISTRATOR, method: 'POST', target: '/serving-reports', body };
       // The grant stands without the record. The keeper reports again, and a leader before 0.7.0 lacks the route.
       if (planServing(view, body, modules.clock.wallMs()).changes.length > 0)
         await changeOnLeader(api, change).catch(() => undefined);
-      return { names: granted, serving: [], addresses: clientAddressesOf(view, body) };
+      return { names: granted, serving: [], taskIds: [], addresses: clientAddressesOf(view, body) };
     },
   };
 }

@@ -318,6 +318,7 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   backupSchedule: optional(backupSchedule),
   lastPause: optional(lastPause),
   servedAtMs: optional(uint64),
+  servedTaskIds: optional(optionalList(id<TaskId>())),
   wasRemoved: optional(flag),
   createdBy: optional(text),
   firstStart: optional(firstStart),

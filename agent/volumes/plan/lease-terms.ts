@@ -1,15 +1,17 @@
 import { type AssignedTask, type NodeAssignments, revisionKey } from '#proto/types/assignments.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { isBoundTo, leaseHolderOf, namedMountsOf } from '#proto/types/volumes/rules.ts';
 
 /** A node's part in the leases of volumes. It is stored, so that it holds after a restart without managers. */
 export interface LeaseTerms {
   /** The volumes whose tasks on this node need a lease. */
   readonly held: readonly HeldLease[];
-  /** The volumes that the leader would restore elsewhere. Their tasks need no lease, but the lease keeper reports that they run. */
+  /** The volumes with tasks on this node that need no lease. The lease keeper keeps these reachable, too. */
   readonly watched?: readonly HeldLease[];
+  /** The tasks that bind mounts tie to this node. The lease keeper does the same for them. */
+  readonly tied?: readonly TaskId[];
   /** The volumes of which this node has the standby copy, with the node whose lease it renews. */
   readonly granted: readonly { readonly name: string; readonly holder: NodeId }[];
   /** Tasks that no longer need a lease, and may still have their fence. */
@@ -47,19 +49,44 @@ export function nextTerms(before: LeaseTerms, assigned: Assigned): LeaseTerms {
     assigned.tasks.has(id) && !held.some(({ taskIds }) => taskIds.includes(id));
   // A task with a lease still runs after a forced failover, and must not hold the restore of its other volumes back.
   const watched = volumes
-    .filter((volume) => volume.data?.nodeId === self && isRestoredAfterLoss(volume))
-    .map((volume) => ({ name: volume.id, taskIds: heldLeaseOf(volume, assigned).taskIds.filter(isFree) }));
+    .filter((volume) => volume.data?.nodeId === self)
+    .map((volume) => ({ name: volume.id, taskIds: heldLeaseOf(volume, assigned).taskIds.filter(isFree) }))
+    .filter(({ taskIds }) => taskIds.length > 0);
+  const tied = tiedTasksOf(assigned).filter(isFree);
   const released = [...new Set([...before.released, ...freed])].filter(isFree);
-  return { held, granted, released, ...((watched.length > 0 || before.watched) && { watched }) };
+  return {
+    ...{ held, granted, released },
+    ...((watched.length > 0 || before.watched) && { watched }),
+    ...((tied.length > 0 || before.tied) && { tied }),
+  };
 }
 
-function isRestoredAfterLoss({ settings }: AssignedVolume): boolean {
-  return volumeSettingsOf({ labels: settings }).onNodeLoss === 'restore';
+function tiedTasksOf({ self, tasks, revisions }: Assigned): TaskId[] {
+  const isTied = ({ serviceId, specVersion }: AssignedTask): boolean => {
+    const { task, serviceLabels: labels = {} } = revisions.get(revisionKey(serviceId, specVersion)) ?? {};
+    return task !== undefined && tiedNodeOf({ task, labels }) === self.nodeId;
+  };
+  return [...tasks.values()]
+    .filter(isTied)
+    .map(({ id }) => id)
+    .sort();
 }
+
+/** The terms that concern the lease keeper. */
+export type KeptTerms = Pick<LeaseTerms, 'held' | 'watched' | 'tied'>;
 
 /** Returns the volumes whose tasks the lease keeper looks after. */
-export function keptOf({ held, watched = [] }: Pick<LeaseTerms, 'held' | 'watched'>): HeldLease[] {
+export function keptOf({ held, watched = [] }: KeptTerms): HeldLease[] {
   return [...held, ...watched];
+}
+
+/** Returns the tasks that data binds to this node. No task on another node can take over for them. */
+export function keptTasksOf(terms: KeptTerms): TaskId[] {
+  return [...new Set([...keptOf(terms).flatMap(({ taskIds }) => taskIds), ...(terms.tied ?? [])])];
+}
+
+export function keepsAnything(terms: KeptTerms): boolean {
+  return keptOf(terms).length + keptTasksOf(terms).length > 0;
 }
 
 function isFenced({ standby, operation }: AssignedVolume): boolean {

@@ -1,5 +1,5 @@
 /**
- * The lease keeper: a process that keeps tasks with automatic failover reachable while their daemon is dead or hangs. Arguments:
+ * The lease keeper: a process that keeps the tasks with data on this node reachable while their daemon is dead or hangs. Arguments:
  * the configuration file and the control socket. Each new connection to that socket, and each message on it, makes the process
  * read its configuration again and answer with one line. It ends at any unexpected error, and the daemon starts it again.
  */

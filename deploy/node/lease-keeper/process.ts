@@ -14,7 +14,7 @@ const PROGRAM = {
   nodeFlags: ['--max-semi-space-size=1', '--single-threaded-gc', '--optimize-for-size'],
 };
 
-/** Returns the daemon's handle of the lease keeper (main.ts), which runs only while a task with a lease does. */
+/** Returns the daemon's handle of the lease keeper (main.ts), which runs only while a task with data on this node does. */
 export function leaseKeeperProcess(
   place: KeeperPlace,
   { clock, log }: Modules,
@@ -25,7 +25,7 @@ export function leaseKeeperProcess(
       name: 'lease',
       group: `/shoal/${place.instance || 'default'}.lease`,
       program: PROGRAM,
-      purpose: 'keeps the leases of volumes',
+      purpose: 'keeps databases reachable without the daemon',
       isIdle: ({ work }) => work === undefined,
     },
     { clock, log },

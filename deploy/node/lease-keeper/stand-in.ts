@@ -5,7 +5,7 @@ import { isAlive } from '#agent/core/linux/processes/process.ts';
 import { NetworkStandIn, removeStandIn } from '#agent/net/stand-in.ts';
 import { type ManagerCall, managerCalls } from '#agent/session/manager-calls.ts';
 import type { AskForLeases } from '#agent/volumes/lease-grants.ts';
-import { LeaseKeeper } from '#agent/volumes/lease-keeper.ts';
+import { type KeeperReport, LeaseKeeper } from '#agent/volumes/lease-keeper.ts';
 import { systemClock as clock } from '#proto/base/clock.ts';
 import { Coalescer } from '#proto/base/coalescer.ts';
 import { nullLog as log } from '#proto/base/log.ts';
@@ -33,7 +33,7 @@ export class StandIn {
   #wantsQueries = false;
   #hasTable = false;
 
-  /** `onNoTask` is called while the daemon is away and no task with a lease runs. */
+  /** `onNoTask` is called while the daemon is away and none of its tasks runs. */
   constructor(work: KeeperWork, onNoTask: () => void) {
     this.#work = work;
     this.#identity = new HeldIdentity(work.identity);
@@ -43,7 +43,7 @@ export class StandIn {
     this.#network = new NetworkStandIn(work.place, { clock, random, log });
     this.#keeper = new LeaseKeeper({
       ...{ clock, log },
-      ask: (serving) => this.#ask(serving),
+      ask: (report) => this.#ask(report),
       isRunning: (id) => this.#running(id) !== undefined,
       extendFence: async (id, leftMs) => {
         const task = this.#running(id);
@@ -86,9 +86,9 @@ export class StandIn {
       );
   }
 
-  #ask(serving: readonly string[]): AskForLeases {
+  #ask(report: KeeperReport): AskForLeases {
     return async (peerAddr, names, signal) => {
-      const request = { names: [...names], serving: [...serving] };
+      const request = { names: [...names], ...report };
       if (peerAddr !== undefined)
         return (await this.#dialer.client('VolumeLeases', peerAddr, 'node').renew(request, { signal })).names;
       const reply = await this.#callManager(signal, (client, opts) => client.renew(request, opts));

@@ -4,6 +4,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isLost, isUnconfirmed, type NodeLookup } from '../slots.ts';
+import { isServedTask } from '../volumes/operations/serving.ts';
 
 export interface TaskCounts {
   readonly running: number;
@@ -12,8 +13,9 @@ export interface TaskCounts {
 }
 
 /**
- * Counts the running, desired and completed tasks of a service. A task counts as running only if its node is ready, and as
- * desired only if its node is not down. For a job, only the tasks of its current run count.
+ * Counts the running, desired and completed tasks of a service. A task counts as running only if its node is ready or its
+ * lease keeper reports it, and as desired only if its node is not down.
+ * For a job, only the tasks of its current run count.
  */
 export function taskCounts(view: StoreView, nodes: NodeLookup, service: Service): TaskCounts {
   const isOfJob = isJob(service.spec.mode);
@@ -24,7 +26,7 @@ export function taskCounts(view: StoreView, nodes: NodeLookup, service: Service)
   for (const task of view.tasks.lazyByService(service.id)) {
     const { state, specVersion } = task;
     if (isOfJob && specVersion !== run) continue;
-    if (state === TaskState.Running && !isUnconfirmed(task, nodes)) running++;
+    if (state === TaskState.Running && (!isUnconfirmed(task, nodes) || isServedTask(view, service.id, task.task.id))) running++;
     if (isOfJob && state === TaskState.Complete) completed++;
     else if (!isAskedToStop(task) && !isLost(task, nodes)) wanted++;
   }

@@ -37,6 +37,8 @@ export interface Volume extends Stored {
   readonly log?: DatabaseLog;
   /** When the lease keeper of the data's node last reported that the tasks serve without their daemon. */
   readonly servedAtMs?: number;
+  /** The tasks of that report, until it expires. */
+  readonly servedTaskIds?: readonly TaskId[];
   /** The last losses of writes, the oldest first. */
   readonly losses?: readonly WriteLoss[];
   /** A user has removed the data, so the next service starts empty and adopts no copy. Absent while `data` is present. */

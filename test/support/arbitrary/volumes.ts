@@ -190,6 +190,7 @@ export const anyVolume = object<types.Volume>(
     losses,
     log: anyDatabaseLog,
     servedAtMs: count,
+    servedTaskIds: shortList(anyId<'task'>()),
     wasRemoved: flag,
     createdBy: text,
     firstStart: anyFirstStart,

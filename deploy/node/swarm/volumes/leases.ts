@@ -3,7 +3,7 @@ import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-c
 import type { KnownManager } from '#agent/session/managers.ts';
 import type { KeeperOrders } from '#agent/volumes/lease-keeper.ts';
 import { Leases } from '#agent/volumes/leases.ts';
-import { keptOf, type LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
+import { keptTasksOf, type LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
@@ -39,7 +39,7 @@ export function openLeases(modules: Modules, stack: AsyncDisposableStack): Lease
       write: (terms) => state.facts.put(LEASE_TERMS, terms),
     },
     async ask(peerAddr, names, signal) {
-      const request = { names: [...names], serving: [] };
+      const request = { names: [...names] };
       const reply = peerAddr
         ? dialer.client('VolumeLeases', peerAddr, 'node').renew(request, { signal })
         : callManager(signal, (client, opts) => client.renew(request, opts));
@@ -55,6 +55,7 @@ export function openLeases(modules: Modules, stack: AsyncDisposableStack): Lease
     renew: async ({ names }, { peer }) => ({
       names: leases.renewFor((peer as PeerIdentity).nodeId).filter((name) => names.includes(name)),
       serving: [],
+      taskIds: [],
       addresses: [],
     }),
   };
@@ -64,8 +65,7 @@ export function openLeases(modules: Modules, stack: AsyncDisposableStack): Lease
 }
 
 function keeperConfigOf(orders: KeeperOrders, { machine, identity, managers }: Modules): KeeperConfig {
-  const ids = new Set(keptOf(orders).flatMap(({ taskIds }) => taskIds));
-  const tasks = [...ids].flatMap((id) => processOf(machine.engine, id) ?? []);
+  const tasks = keptTasksOf(orders).flatMap((id) => processOf(machine.engine, id) ?? []);
   if (tasks.length === 0) return {};
   const self = identityOf(identity.current().certificate).nodeId;
   const others = managers().flatMap(({ nodeId, addr }) => (nodeId === self ? [] : addr));

@@ -24,6 +24,7 @@ import { servicesOfStack, stackOf } from '../../../orchestrator/stacks.ts';
 import { decideRestart } from '../../../orchestrator/succession.ts';
 import { isReplaceable } from '../../../orchestrator/update-progress.ts';
 import { waitForNewerMembers } from '../../../orchestrator/volumes/members.ts';
+import { isServedTask } from '../../../orchestrator/volumes/operations/serving.ts';
 import { dueKey } from './due-jobs.ts';
 import { obstacleKeyOf } from './nodes.ts';
 import { oomReasonOf } from './oom-kills.ts';
@@ -31,7 +32,7 @@ import { oomReasonOf } from './oom-kills.ts';
 /** This many failures of a slot within the window are a crash loop. At the longest restart delay they take 15 minutes. */
 const FAILURES_MIN = 3;
 const FAILURES_WINDOW_MS = 30 * 60_000;
-/** A crash loop has ended when a task has run this long, and twice as long as those that failed. */
+/** A crash loop has ended when a task has run this long, and twice as long as the tasks between the failures. */
 const RECOVERED_MS = 60_000;
 /** The history of load may have no measurement of a task that has run for less. */
 const MEASURED_MS = 30_000;
@@ -83,7 +84,9 @@ export function crashLoopOf(state: ServiceState, slot: Slot, nowMs: number): Cra
   const goesOn =
     isActive(newest) || (endedByItself(newest) && decideRestart(state, slot, nowMs).kind !== 'never');
   if (nowMs - fromMs > FAILURES_WINDOW_MS || !goesOn) return undefined;
-  const neededMs = Math.max(RECOVERED_MS, ...failed.map((task) => 2 * ranMs(task, endedAtMs(task))));
+  // The first of these tasks may have run for days before a short outage, such as a failover of its database.
+  const between = failed.length < FAILURES_MIN ? failed : failed.slice(1);
+  const neededMs = Math.max(RECOVERED_MS, ...between.map((task) => 2 * ranMs(task, endedAtMs(task))));
   if (ranMs(newest, nowMs) >= neededMs) return undefined;
   return { task: failed.at(-1) ?? newest, sinceMs: firstFailureMs(listed), restarts };
 }
@@ -109,6 +112,7 @@ function firstFailureMs(failed: readonly Task[]): number | undefined {
 
 /** Returns why a slot has no running task; undefined if it has one, needs none, or is getting one in the usual time. */
 export function vacancyOf(state: ServiceState, slot: Slot, nowMs: number): Vacancy | undefined {
+  if (slot.lost?.some(({ serviceId, id }) => isServedTask(state.view, serviceId, id))) return undefined;
   const task = shownTask(slot);
   if (slot.tasks.some(isRunning) || (hasSucceeded(state.service, task) && !shouldRun(state)))
     return undefined;

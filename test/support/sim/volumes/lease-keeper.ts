@@ -1,7 +1,7 @@
 import { type ManagerCall, managerCalls } from '#agent/session/manager-calls.ts';
 import type { AskForLeases } from '#agent/volumes/lease-grants.ts';
-import { type KeeperOrders, LeaseKeeper } from '#agent/volumes/lease-keeper.ts';
-import { keptOf } from '#agent/volumes/plan/lease-terms.ts';
+import { type KeeperOrders, type KeeperReport, LeaseKeeper } from '#agent/volumes/lease-keeper.ts';
+import { keepsAnything } from '#agent/volumes/plan/lease-terms.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
@@ -21,18 +21,18 @@ export function askerOf(
     reach,
     callManager,
   }: Pick<RunnerModules, 'reach'> & { readonly callManager: ManagerCall<'VolumeLeases'> },
-  serving: readonly string[] = [],
+  report?: KeeperReport,
 ): AskForLeases {
   return async (peerAddr, names, signal) => {
     if (peerAddr !== undefined) return reach(peerAddr)?.leases?.renewFor(node.id) ?? [];
-    const request = { names: [...names], serving: [...serving] };
+    const request = { names: [...names], ...report };
     return (await callManager(signal, (client, opts) => client.renew(request, opts))).names;
   };
 }
 
 /** As in deploy/node/lease-keeper. */
 export function instructKeeper(node: SimNode, orders: KeeperOrders, modules: KeeperModules): void {
-  if (keptOf(orders).length === 0) return node.endKeeper();
+  if (!keepsAnything(orders)) return node.endKeeper();
   node.keeper ??= startKeeper(node, modules);
   node.keeper.leases.follow(orders);
 }
@@ -52,7 +52,7 @@ function startKeeper(
   const callManager = managerCalls('VolumeLeases', { dialer, manager });
   const leases = new LeaseKeeper({
     ...{ clock, log },
-    ask: (serving) => askerOf(node, { reach, callManager }, serving),
+    ask: (report) => askerOf(node, { reach, callManager }, report),
     isRunning: (id) => node.executor.running().includes(id),
     extendFence: async (id, leftMs) => void (owner.gone || node.kernel.extendFence(id, leftMs)),
     probeDisk: async () => node.requireDisk(),

@@ -13,6 +13,7 @@ class KeeperLab {
   asked = new Set<string>();
   /** The volumes of the last request. */
   serving: readonly string[] | undefined;
+  taskIds: readonly string[] | undefined;
   isRunning = true;
   hasFence = true;
   untilMs: number = LIMITS.volumeLeaseMs;
@@ -20,9 +21,9 @@ class KeeperLab {
   readonly keeper = new LeaseKeeper({
     ...{ clock: this.clock, log: nullLog },
     ask:
-      (serving) =>
+      ({ serving, taskIds }) =>
       async (addr = 'manager', names = []) => {
-        this.serving = serving;
+        [this.serving, this.taskIds] = [serving, taskIds];
         this.asked.add(addr);
         return this.granting.includes(addr) ? names : [];
       },
@@ -101,12 +102,19 @@ for (const [fault, cause] of Object.entries(FAULTS))
     t.deepEqual(lab.serving, []);
   });
 
-test('lease keeper: reports a task whose volume would be restored, and sets no fence for it', async (t) => {
+test('lease keeper: reports a task without a lease, and sets no fence for it', async (t) => {
   const lab = new KeeperLab();
   lab.keeper.follow({ held: [], watched: [{ name: 'db', taskIds: ['t1' as TaskId] }] });
   lab.hasFence = false;
   await lab.clock.advance(3 * LIMITS.volumeLeaseMs);
   t.deepEqual([lab.serving, [...lab.asked]], [['db'], ['manager']]);
+});
+
+test('lease keeper: asks for the clients of a task that has only a bind mount', async (t) => {
+  const lab = new KeeperLab();
+  lab.keeper.follow({ held: [], tied: ['t2' as TaskId] });
+  await lab.clock.advance(LIMITS.volumeLeaseMs);
+  t.deepEqual([lab.serving, lab.taskIds, [...lab.asked]], [[], ['t2'], ['manager']]);
 });
 
 test('lease keeper: reports nothing for a task that has ended', async (t) => {

@@ -166,19 +166,18 @@ test("lease: the copy's node waits longer for a node that is down but still asks
   t.is((await waitedMs(true)) - (await waitedMs(false)), 15_000);
 });
 
-test('leases: the keeper watches the tasks of a volume with automatic restore, unless they have a lease', async (t) => {
+test('leases: the keeper watches the tasks of every followed volume, unless they have a lease', async (t) => {
   const lab = new LeaseLab();
-  const settings = { 'shoal.volume.on-node-loss': 'restore' };
   const watched = () => lab.orders?.watched?.flatMap(({ taskIds }) => taskIds);
-  await lab.assign(volumeOf(dataOf(1), { settings }));
+  await lab.assign(volumeOf(dataOf(1)));
   await lab.restart();
   await lab.clock.advance(1);
   const before = lab.orders?.renewedAtMs;
   await lab.clock.advance(5_000);
   t.deepEqual([watched(), lab.untilMs], [['t1'], undefined]);
   t.not(lab.orders?.renewedAtMs, before);
-  await lab.assign({ ...HELD, settings });
+  await lab.assign(HELD);
   t.deepEqual(watched(), []);
-  await lab.assign(volumeOf(dataOf(1)));
+  await lab.assign(volumeOf(dataOf(2, { nodeId: OTHER })));
   t.deepEqual(watched(), []);
 });

@@ -118,6 +118,18 @@ test('status: a crash loop leads to the last lines of its slot, or after a kill 
   ]);
 });
 
+test('status: the crashes of a short outage are over after a minute, however long the task ran before', (t) => {
+  const sim = deployed(spec('web:1'));
+  for (const ranMs of [HOUR_MS, 20_000, 20_000]) {
+    sim.advance(ranMs);
+    sim.crash('web');
+  }
+  sim.advance(30_000);
+  t.deepEqual(lines(sim), ['error: service shop_web keeps failing: 3 restarts']);
+  sim.advance(MINUTE_MS);
+  t.deepEqual(lines(sim), []);
+});
+
 test('status: power cuts are no crash loop, but other kills are', (t) => {
   const afterKills = (boots: boolean): string[] => {
     const sim = deployed(spec('web:1'));

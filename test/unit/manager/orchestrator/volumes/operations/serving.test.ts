@@ -1,5 +1,6 @@
 import test from 'ava';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
+import { statusView } from '#manager/observe/status/view.ts';
 import { whyUnreadable } from '#manager/orchestrator/volumes/operations/nodes.ts';
 import { beginFailover, beginReset } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { whyUnreachable } from '#manager/orchestrator/volumes/pins.ts';
@@ -20,7 +21,9 @@ function withoutDaemon(): OperatedCluster {
 }
 
 function report(cluster: OperatedCluster, node = 'a'): void {
-  const { changes } = planServing(cluster.view, { nodeId: node as NodeId, names: ['data'] }, cluster.nowMs);
+  const nodeId = node as NodeId;
+  const taskIds = cluster.view.tasks.byNode(nodeId).map(({ id }) => id);
+  const { changes } = planServing(cluster.view, { nodeId, names: ['data'], taskIds }, cluster.nowMs);
   if (changes.length > 0) cluster.commit([...changes]);
   cluster.settle();
 }
@@ -105,6 +108,18 @@ test('status: says that only the daemon is down, and advises to start it', (t) =
     ),
     [],
   );
+});
+
+test('status: a task with a plain volume counts as running until the reports end', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data'], {});
+  cluster.advance(MINUTE_MS);
+  const services = () => statusView(cluster.view, findProblems({ view: cluster.view, nowMs: cluster.nowMs })).Services;
+  cluster.lose('a');
+  serveFor(cluster, 2 * MINUTE_MS);
+  t.like(services(), [{ Health: 'running', RunningTasks: 1 }]);
+  cluster.advance(15_000);
+  t.like(services(), [{ Health: 'failing', RunningTasks: 0 }]);
 });
 
 test('neither the waiting task nor a refused backup advises to replace data that still serves', (t) => {
