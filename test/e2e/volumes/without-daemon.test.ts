@@ -46,7 +46,7 @@ for (const [kind, signal] of [
 ] as const)
   releaseTest(`${signal} for the daemon: a task with a ${kind} serves old and new clients by name`, async (t) => {
     t.timeout(5 * 60_000);
-    await using lab = await VolumeLab.open('nodaemon');
+    await using lab = await VolumeLab.open('nod');
     await lab.buildImage();
     await lab.docker('m1', 'network', 'create', '-d', 'overlay', 'back');
     await createService(lab, 'db', 'w1', SERVER, '--mount', mountOf(lab, kind));
