@@ -21,7 +21,7 @@ function createService(lab: VolumeLab, name: string, node: string, script: strin
 /** Returns a function that fetches a page from inside a new task, without the help of its node's daemon. */
 async function startClient(lab: VolumeLab, name: string, node: string): Promise<Client> {
   await createService(lab, name, node, 'exec sleep 9999');
-  const id = await waitFor(`${name} runs`, () => lab.docker(node, 'ps', '-q', '-f', `name=${name}`));
+  const id = await waitFor(`${name} runs`, async () => (await lab.docker(node, 'ps', '-q', '-f', `name=${name}`)) || undefined);
   const pid = await lab.docker(node, 'inspect', '-f', '{{.State.Pid}}', id);
   const inside = ['nsenter', '-t', pid, '--net', '--mount', '/bin/timeout', '5', '/bin/wget', '-qO-'];
   return (host) =>
@@ -51,7 +51,7 @@ for (const [kind, signal] of [
     await lab.docker('m1', 'network', 'create', '-d', 'overlay', 'back');
     await createService(lab, 'db', 'w1', SERVER, '--mount', mountOf(lab, kind));
     const clients = [await startClient(lab, 'neighbor', 'w1'), await startClient(lab, 'old', 'w2')];
-    for (const client of clients) await waitFor('the server responds', () => client('db'));
+    for (const client of clients) await waitFor('the server responds', async () => (await client('db')) !== '');
     const container = await lab.docker('w1', 'ps', '-q', '-f', 'name=db');
 
     await signalDaemon(lab.swarm.node('w1'), signal);
@@ -59,7 +59,7 @@ for (const [kind, signal] of [
       const isDown = async () => (await lab.swarm.nodes('m1')).get('w1')?.Status.State === 'down';
       await waitFor('the node is down', isDown, NODE_DOWN_MS_MAX);
       const newcomer = await startClient(lab, 'new', 'w2');
-      await waitFor('the new client gets a response', () => newcomer('db'));
+      await waitFor('the new client gets a response', async () => (await newcomer('db')) !== '');
       for (const client of [...clients, newcomer])
         t.deepEqual([await client('db'), await client('tasks.db')], ['served', 'served']);
       if (kind === 'volume') {
