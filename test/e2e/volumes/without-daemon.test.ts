@@ -23,9 +23,9 @@ async function startClient(lab: VolumeLab, name: string, node: string): Promise<
   await createService(lab, name, node, 'exec sleep 9999');
   const id = await waitFor(`${name} runs`, async () => (await lab.docker(node, 'ps', '-q', '-f', `name=${name}`)) || undefined);
   const pid = await lab.docker(node, 'inspect', '-f', '{{.State.Pid}}', id);
-  const inside = ['nsenter', '-t', pid, '--net', '--mount', '/bin/timeout', '5', '/bin/wget', '-qO-'];
+  const inside = ['-t', pid, '--net', '--mount', '/bin/timeout', '5', '/bin/wget', '-qO-'];
   return (host) =>
-    runCommand([...inside, `http://${host}/`]).then(
+    runCommand(['nsenter', ...inside, `http://${host}/`]).then(
       (page) => page.trim(),
       () => '',
     );
