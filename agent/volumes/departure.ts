@@ -30,7 +30,8 @@ const MOVES_MS_MAX = 5 * MINUTE_MS;
 const POLL_MS = 500;
 
 /**
- * Announces an absence, if the leader could otherwise replace data by an older copy. Resolves when the data has moved or that
+ * Announces an absence, if the leader could otherwise replace data by an older copy, or commits could stall.
+ * Resolves when the data has moved or that
  * is held back, or when the managers do not answer. Never rejects.
  */
 export async function announceAbsence(absence: Absence, modules: DepartureModules): Promise<void> {
@@ -46,15 +47,15 @@ export async function announceAbsence(absence: Absence, modules: DepartureModule
   const own = assigned()
     .volumes.values()
     .map(({ settings }) => settings);
-  if (!leases.hasFences && ![...own, ...(modules.managedSettings?.() ?? [])].some(isReplacedByCopy)) return;
+  if (!leases.hasFences && ![...own, ...(modules.managedSettings?.() ?? [])].some(needsNotice)) return;
   conditions.set(absence, ANNOUNCEMENTS[absence]);
   const reason = await untilPrepared(modules);
   if (reason !== undefined) log.warn('this node goes before its volumes are prepared for that', { reason });
 }
 
-function isReplacedByCopy(settings: LabelMap): boolean {
-  const { onNodeLoss } = volumeSettingsOf({ labels: settings });
-  return onNodeLoss === 'standby' || onNodeLoss === 'restore';
+function needsNotice(settings: LabelMap): boolean {
+  const { onNodeLoss, database } = volumeSettingsOf({ labels: settings });
+  return database !== undefined || onNodeLoss === 'standby' || onNodeLoss === 'restore';
 }
 
 /** Returns why it has given up. */

@@ -34,8 +34,11 @@ export function volumeRow(volume: VolumeView, nowMs: number): string[] {
   ];
 }
 
-function standbyText({ Node, At, Error: error }: StandbyView, nowMs: number): string {
-  return `${At === undefined ? 'none yet' : `${Node}, ${ageOf(At, nowMs)} old`}${error === undefined ? '' : ' (failing)'}`;
+function standbyText({ Node, At, NoLoss, LossSince, Error: error }: StandbyView, nowMs: number): string {
+  const failing = error === undefined ? '' : ' (failing)';
+  if (At === undefined) return `none yet${failing}`;
+  const risk = LossSince ? `may lose the last ${ageOf(LossSince, nowMs)}` : `${ageOf(At, nowMs)} old`;
+  return `${Node}, ${NoLoss ? 'no loss' : risk}${failing}`;
 }
 
 const LISTED_MAX = 3;

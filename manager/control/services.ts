@@ -31,6 +31,7 @@ import type { Change, Expectation } from '../store/changes.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { certificateWarnings } from './certificates/status.ts';
+import { checkDatabases } from './databases/checks.ts';
 import type { DeploymentNumbering } from './deployment-numbering.ts';
 import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinImage } from './image-pin.ts';
 import { withCheckedContent } from './images/content.ts';
@@ -341,6 +342,7 @@ export function checkClusterState(view: StoreView, spec: ServiceSpec, id?: Servi
   const ports = spec.endpoint?.ports ?? [];
   checkPublishedPorts(view, ports, id);
   checkIngress(view, ports);
+  checkDatabases(view, spec, () => [...view.services.all()].filter(({ pendingDelete }) => !pendingDelete));
   const [shortage] = addressShortages(view, [spec]);
   if (shortage !== undefined) throw invalid(shortage.message);
   const networks = networkIdsOf(spec.task).flatMap((each) => view.networks.get(each) ?? []);

@@ -15,6 +15,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import { whySharedNetwork } from '../orchestrator/volumes/operations/failover.ts';
 import type { StoreView } from '../store/view.ts';
+import { databaseWarnings } from './databases/checks.ts';
 
 /** Limit on the warnings about volumes in one reply. */
 const WARNINGS_MAX = 20;
@@ -37,7 +38,11 @@ export function volumeWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec
   if (mounts.length === 0 || isJob(spec.mode)) return [];
   const warnings = mounts.flatMap((mount) =>
     isNamedFolder(mount)
-      ? [...namedWarnings(view, id, spec, mount), ...dumpWarnings(mount)]
+      ? [
+          ...namedWarnings(view, id, spec, mount),
+          ...dumpWarnings(mount),
+          ...databaseWarnings(view, spec, mount),
+        ]
       : anonymousWarnings(spec, mount),
   );
   return [...new Set(warnings)].slice(0, WARNINGS_MAX);

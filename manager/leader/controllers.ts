@@ -27,6 +27,7 @@ import { seenRoleController } from '../orchestrator/seen-roles.ts';
 import { stopController } from '../orchestrator/stops.ts';
 import { updateController } from '../orchestrator/update.ts';
 import { revisionController } from '../orchestrator/updates/kept-revisions.ts';
+import { databaseLogController } from '../orchestrator/volumes/database/controller.ts';
 import { volumeOperationController } from '../orchestrator/volumes/operations/advance.ts';
 import { volumeRelocationController } from '../orchestrator/volumes/operations/automatic.ts';
 import { backupScheduleController } from '../orchestrator/volumes/operations/backup-schedule.ts';
@@ -59,6 +60,7 @@ export const CORE_CONTROLLERS: readonly Controller[] = [
   updateController,
   verdictController,
   loadController,
+  databaseLogController,
   volumeRelocationController,
   backupScheduleController,
   standbyController,

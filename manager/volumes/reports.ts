@@ -29,6 +29,7 @@ import type { Update } from '../store/changes.ts';
 import { compareTexts } from '../store/tree.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreView } from '../store/view.ts';
+import { withLogReport } from './log-reports.ts';
 
 /* Turns a node's report of its volumes into a transaction. Pure. */
 
@@ -167,7 +168,10 @@ function reportedRow(row: VolumeRow, report: Received): VolumeRow {
     report.nodeId,
     report.nowMs,
   );
-  return withoutRemovedData(withOwnStatus(withMarks(reported, report), report), report);
+  return withoutRemovedData(
+    withOwnStatus(withMarks(withLogReport(reported, report), report), report),
+    report,
+  );
 }
 
 /** Records the newest mark of the data. The standby node has a newer one only if the managers have gone back in time. */

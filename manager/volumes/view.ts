@@ -24,6 +24,8 @@ import { repositoryView } from '../api/convert/backup-replies.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
+import { coveredUntilMs, losesNoCommit } from '../orchestrator/volumes/database/coverage.ts';
+import { whyNotConfirmed } from '../orchestrator/volumes/database/reasons.ts';
 import { witnessesOf } from '../orchestrator/volumes/members.ts';
 import { lossesTextOf } from '../orchestrator/volumes/missing-backups.ts';
 import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
@@ -180,13 +182,17 @@ function standbyView(view: StoreView, volume: Volume): StandbyView {
   const { standby, operation } = volume;
   const last = outcomeOf(volume, 'standby');
   const error = last?.failures ? last.error : undefined;
+  const unconfirmed = whyNotConfirmed(view, volume);
   return {
     ...(standby && {
       Node: nodeNameOf(view.nodes, standby.nodeId),
       At: timestamp(standby.atMs),
       PauseMs: standby.pauseMs ?? 0,
     }),
-    Automatic: standby?.isFenced ?? false,
+    Automatic: Boolean(standby?.isFenced) && unconfirmed === undefined,
+    ...(standby && losesNoCommit(volume) && { NoLoss: true }),
+    ...(standby &&
+      unconfirmed && { LogWarning: unconfirmed, LossSince: timestamp(coveredUntilMs(volume, 0)) }),
     ...(isOlderThanStop(view, volume) && { OlderThanStop: true }),
     ...(operation?.kind === 'standby' && { Operation: operationView(view, operation) }),
     ...(error !== undefined && { Error: error }),

@@ -164,6 +164,12 @@ export interface StandbyView {
   readonly PauseMs?: number;
   /** The tasks run under a lease, so the managers fail over by themselves. */
   readonly Automatic: boolean;
+  /** The node has the database's log with every confirmed commit, and commits wait for it. */
+  readonly NoLoss?: boolean;
+  /** Why a failover may lose commits, although the volume has the label `shoal.volume.database`. */
+  readonly LogWarning?: string;
+  /** With `LogWarning`: a failover may lose the commits since this time. */
+  readonly LossSince?: string;
   /** Present while the copy may lack the last writes of a service that is stopped or scaled down. */
   readonly OlderThanStop?: boolean;
   /** The renewal in progress. */

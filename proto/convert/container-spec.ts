@@ -1,4 +1,5 @@
 import type * as wire from '../gen/shoal.ts';
+import { VOLUME_SETTINGS } from '../types/settings/volume-table.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -42,9 +43,16 @@ const volumeDriver = messageConverter<Options<Options<Mount, 'volume'>, 'driver'
   { name: optional(text), options: optional(textMap) },
 );
 
+/** An older node would run the database without following its log. */
+const volumeLabels = since(
+  { release: '0.7.0', what: 'the log of a database' },
+  textMap,
+  (labels) => VOLUME_SETTINGS.database.label in labels,
+);
+
 const volume = messageConverter<Options<Mount, 'volume'>, wire.MountVolume>('volume options', {
   noCopy: optional(flag),
-  labels: optional(textMap),
+  labels: optional(volumeLabels),
   subpath: optional(text),
   driver: optional(volumeDriver),
 });

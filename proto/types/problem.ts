@@ -29,6 +29,7 @@ export const PROBLEM_KINDS = [
   'move-failed',
   'stop-waits',
   'standby-failing',
+  'log-unconfirmed',
   'failover-blocked',
   'pause-long',
   'backup-failed',

@@ -9,6 +9,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { PortBook } from '../../allocator/ports.ts';
 import { addressShortages } from '../../allocator/shortages.ts';
+import { checkDatabases } from '../../control/databases/checks.ts';
 import type { CreationContext } from '../../control/networks.ts';
 import { checkNodePorts } from '../../control/preparation/node-ports.ts';
 import { withPlaces } from '../../control/preparation/places/prepare.ts';
@@ -78,6 +79,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   checkNodePorts(draft, request);
   checkAddresses(draft, services, staying);
   checkVolumes(draft, request, staying);
+  checkStackDatabases(draft, services, staying);
   checkSizes(draft, services, staying);
   // A service that was left out for a problem must not look as if it had left the file.
   const keepsOthers =
@@ -118,6 +120,16 @@ function stayingServices(view: Draft, { stack, services, settings, inactive }: S
   return [...view.services.all()].filter(
     ({ spec, pendingDelete }) => !pendingDelete && (ownerOf(spec) !== stack || isKept(spec.name)),
   );
+}
+
+function checkStackDatabases(
+  { view, findings }: StackDraft,
+  specs: readonly ServiceSpec[],
+  staying: readonly Service[],
+): void {
+  const all = () => [...specs.map((spec) => ({ ...view.services.byName(spec.name), spec })), ...staying];
+  for (const spec of specs)
+    findings.attempt({ service: spec.name, key: 'volumes' }, () => checkDatabases(view, spec, all));
 }
 
 function checkSizes(

@@ -29,9 +29,9 @@ export function waysOnOf(view: StoreView, volume: VolumeRow): [WayOn, ...WayOn[]
   const own = recordOf(dataFolderOf(volume));
   const copies = recoveriesOf(view, volume)
     .filter(({ mark }) => compareCopies(mark, own) === 'newer')
-    .map(({ verb, what, atMs }) => ({
+    .map(({ verb, what, atMs, isComplete }) => ({
       command: `shoal volume ${verb} ${volume.id}`,
-      source: `the ${what} of ${isoTime(atMs)}`,
+      source: `the ${what}${isComplete ? ', which has every transaction' : ` of ${isoTime(atMs)}`}`,
     }));
   const command = `shoal volume keep ${volume.id} --accept ${oldDataAcceptanceOf(volume)}`;
   const keeping = { command, source: 'the older data' };

@@ -9,6 +9,7 @@ import { isAt } from '#proto/types/volumes/parts.ts';
 import type { WriteMark } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
+import { coveredUntilMs, losesNoCommit, standbyMarkOf } from './database/coverage.ts';
 import { rebuildText } from './members.ts';
 import { replacesData, settingsOfVolume, type VolumeRow } from './operations/operation.ts';
 
@@ -31,6 +32,8 @@ export interface Recovery {
   readonly what: string;
   readonly atMs: number;
   readonly mark: WriteMark | undefined;
+  /** With its log, it has every confirmed commit. */
+  readonly isComplete?: boolean;
 }
 
 /** A backup carries the time at which its upload began, and needs a download. So it must be clearly newer to win. */
@@ -43,13 +46,14 @@ export function recoveriesOf(view: StoreView, volume: VolumeRow): Recovery[] {
     ? [{ verb: 'restore', what: 'backup', atMs: last.atMs, mark: last.mark }]
     : [];
   if (standby === undefined || isGone(view.nodes.get(standby.nodeId))) return backups;
-  const { atMs, mark, nodeId } = standby;
+  const [atMs, mark] = [coveredUntilMs(volume, standby.atMs), standbyMarkOf(volume)];
   const copy: Recovery = {
     verb: 'failover',
-    what: `standby copy on ${nodeNameOf(view.nodes, nodeId)}`,
+    what: `standby copy on ${nodeNameOf(view.nodes, standby.nodeId)}`,
     atMs,
     mark,
   };
+  if (losesNoCommit(volume)) return [{ ...copy, isComplete: true }, ...backups];
   const order = compareCopies(mark, last?.mark);
   const isSecond = order === 'unknown' ? atMs < (last?.atMs ?? 0) - FRESHER_MS_MIN : order === 'older';
   return isSecond ? [...backups, copy] : [copy, ...backups];
@@ -67,6 +71,7 @@ export function recoveryText(
   verb?: Recovery['verb'],
 ): string {
   const recovery = recoveriesOf(view, volume).find((each) => each.verb === (verb ?? each.verb));
+  if (recovery?.isComplete) return `${recovery.what}, no loss`;
   return recovery ? `${recovery.what}, ${humanAge(recovery.atMs, nowMs).toLowerCase()} old` : 'no backup';
 }
 

@@ -57,6 +57,6 @@ function problemOf(view: StoreView, broken: BrokenPromise): Problem {
 function causeKeyOf({ nodes }: StoreView, { kind, volume, otherNodeId }: BrokenPromise): string | undefined {
   const other = otherNodeId && nodes.get(otherNodeId);
   if (other !== undefined) return obstacleKeyOf(other) ?? nodeKey(other.id);
-  if (kind === 'backup') return `backup/${volume}`;
+  if (kind === 'backup' || kind === 'log') return `${kind}/${volume}`;
   return kind === 'copy' ? `standby/${volume}` : undefined;
 }

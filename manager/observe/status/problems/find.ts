@@ -9,6 +9,7 @@ import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { usageCount } from '../../../orchestrator/volumes/promises/usage.ts';
 import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
+import { logProblemOf } from './database-logs.ts';
 import { dnsProblems } from './dns.ts';
 import { drainProblemOf } from './drains.ts';
 import { dueJobProblemOf } from './due-jobs.ts';
@@ -73,6 +74,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => lossProblems(context, volume)),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(counted, volume)),
+    ...[...view.volumes.all()].flatMap((volume) => logProblemOf(context, volume) ?? []),
     ...(yield* failoverProblems(counted)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
     ...[...view.volumes.all()].flatMap((volume) => pauseProblemOf(context, volume) ?? []),

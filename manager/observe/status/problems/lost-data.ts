@@ -131,7 +131,11 @@ function lossText(
   volumes: readonly Volume[],
   absence: Absence | undefined,
 ): string {
-  const sinceMs = Math.min(...volumes.flatMap((volume) => recoveryOf(view, volume)?.atMs ?? []));
+  const copies = volumes
+    .flatMap((volume) => recoveryOf(view, volume) ?? [])
+    .filter(({ isComplete }) => !isComplete);
+  if (copies.length === 0) return `"${command}" continues without it, and loses no transaction`;
+  const sinceMs = Math.min(...copies.map(({ atMs }) => atMs));
   const mayRun = absence === undefined || absence === 'DaemonStopped';
   const caution = mayRun ? '; the old tasks may still run, so switch the machine off first' : '';
   return `"${command}" continues without it, and loses the writes since ${timeText(sinceMs)}${caution}`;

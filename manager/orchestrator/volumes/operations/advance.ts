@@ -109,16 +109,23 @@ function afterStep(pass: Pass, peers: Peers): Change[] {
   if (nextStepOf(operation) !== undefined)
     return peers
       .map((volume) => ({ ...volume, operation: continued(volume.operation, pass.nowMs) }))
-      .map((row) => put(withPause(pass.view, row, peers)));
+      .map((row) => put(withClosedChain(withPause(pass.view, row, peers))));
   const followers = operation.kind === 'move' ? unusedOf(pass.view, peers) : [];
   return [...peers.map((volume) => completed(pass, volume)), ...followers].map(put);
+}
+
+/** The old server may return. Its later log must not meet a copy that has been replayed. */
+function withClosedChain(row: VolumeRow): VolumeRow {
+  const { log, operation } = row;
+  if (!log?.chain || operation?.kind !== 'failover' || operation.step !== 'replay') return row;
+  return { ...row, log: { ...log, chain: { ...log.chain, isClosed: true } } };
 }
 
 function continued(operation: VolumeOperation, nowMs: number): VolumeOperation {
   const { status, stepAtMs } = operation;
   const next = atNextStep(operation, nowMs);
-  // The report of a restore names the backup, which the commit records.
-  if (next.kind === 'restore') return { ...next, ...(status && { status }) };
+  // The commit records the backup of a restore, and how far a replay has come.
+  if (next.kind === 'restore' || next.replay) return { ...next, ...(status && { status }) };
   if (next.step !== 'replicate') return next;
   // The pause has begun after its step, so the copy has all writes from before that step.
   const standby = {

@@ -8,6 +8,7 @@ import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { replaysOf } from '../database/coverage.ts';
 import { groupOf } from './group.ts';
 import { dataLossOf, lossOf, whyUnreadable } from './nodes.ts';
 import {
@@ -202,11 +203,11 @@ export function startFailover(
     step: 'outlast-lease',
     ...origin,
   } as const;
+  const replays = replaysOf(view, volumes);
   return volumes.map((volume) => {
-    const { standby, data } = volume;
+    const [{ standby, data }, replay] = [volume, replays.get(volume.id)];
     assert(standby !== undefined, 'a failover has a standby copy');
-    return put(
-      begun(volume, { ...common, nodeId: standby.nodeId, standby, stamp: nextGeneration(data.stamp) }, nowMs),
-    );
+    const own = { ...common, nodeId: standby.nodeId, standby, stamp: nextGeneration(data.stamp) };
+    return put(begun(volume, replay ? { ...own, replay } : own, nowMs));
   });
 }

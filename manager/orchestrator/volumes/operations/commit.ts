@@ -1,5 +1,6 @@
 import { assert } from '#proto/base/assert.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import { chainOf } from '#proto/types/volumes/database-log.ts';
 import { snapshotMsOfLoss } from '#proto/types/volumes/losses.ts';
 import {
   EARLIER_REWINDS_MAX,
@@ -16,6 +17,7 @@ import type {
   VolumeOperation,
 } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { failoverAsOfMs } from '../database/coverage.ts';
 import { groupOf } from './group.ts';
 import { lastMarkOf, lossesAfter } from './losses.ts';
 import type { Operating, VolumeRow } from './operation.ts';
@@ -35,12 +37,21 @@ export function committed(view: StoreView, before: Operating, nowMs: number): Vo
     ...volume,
     data,
     ...kept,
+    ...movedLogOf(before),
     ...firstStartOf(before),
     ...lossesAfter(view, before, nowMs),
     ...(lastBackup && { lastBackup }),
   };
   if (kind !== 'restore' || data.pendingLoad === undefined) return succeeded(row, nowMs);
   return { ...row, operation: loadOf(volume.operation, data.pendingLoad, nowMs) };
+}
+
+/** Only a move brings the same database to the new generation. */
+function movedLogOf(volume: Operating): Pick<VolumeRow, 'log'> {
+  const [{ log, operation }, chain] = [volume, chainOf(volume)];
+  return log && chain && operation.kind === 'move'
+    ? { log: { ...log, chain: { ...chain, stamp: operation.stamp } } }
+    : {};
 }
 
 /** A reset or restore brings other files. A standby copy has a part of what an unfinished first start had written. */
@@ -114,7 +125,7 @@ function replacementOf(
   const former = isSkipped ? data?.replacement?.former : own;
   const earlier = rewindsOf(data?.replacement).slice(isSkipped ? 1 : 0, EARLIER_REWINDS_MAX);
   return {
-    ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(view, volume), holdsServices: true },
+    ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(view, volume, nowMs), holdsServices: true },
     ...(former && { former }),
     ...((isAutomatic || data?.isUnconfirmed) && { isAutomatic: true }),
     ...(earlier.length > 0 && { earlier }),
@@ -122,8 +133,9 @@ function replacementOf(
   };
 }
 
-function asOfMsOf(view: StoreView, { data, copies, operation }: Operating): number {
-  const { nodeId, standby, status, restoreFrom } = operation;
+function asOfMsOf(view: StoreView, volume: Operating, nowMs: number): number {
+  const { data, copies, operation } = volume;
+  const { nodeId, status, restoreFrom } = operation;
   const source = restoreFrom && view.volumes.get(restoreFrom.volume);
   const loss = source?.losses?.find(({ id }) => id === restoreFrom?.lossId);
   if (source && loss) return formerAsOfMs(loss, snapshotMsOfLoss(source, loss));
@@ -132,7 +144,7 @@ function asOfMsOf(view: StoreView, { data, copies, operation }: Operating): numb
     const aside = asides?.find(({ path }) => path === restoreFrom.asidePath);
     return formerAsOfMs(data.replacement, snapshotMsOf(aside, data.replacement.former?.mark));
   }
-  return standby?.atMs ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
+  return failoverAsOfMs(view, volume, nowMs) ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
 }
 
 /** Whether the volume's last restore has failed at the dump of one of the others. An undo must take all of them back to the same time. */

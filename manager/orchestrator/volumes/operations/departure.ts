@@ -2,6 +2,7 @@ import { absenceOf } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Departure } from '#proto/types/volumes/assigned.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { holdsDeparture } from '../database/claims.ts';
 import { reasonToHandOver, withHeldRestore } from './absences.ts';
 import { hasData, type Placed, whyBusy } from './begin.ts';
 import { Transfers } from './decision.ts';
@@ -21,7 +22,10 @@ export function mayDepart(view: StoreView, nodeId: NodeId, context: OperationCon
     isNoted:
       isAnnounced &&
       Iterator.from(view.volumes.all()).every(
-        (volume) => !withoutUnwantedFence(view, volume) && !withHeldRestore(view, volume),
+        (volume) =>
+          !withoutUnwantedFence(view, volume) &&
+          !withHeldRestore(view, volume) &&
+          !holdsDeparture(view, volume),
       ),
     isMoving: own.some((volume) => isHandedOver(view, volume, context)),
   };

@@ -48,11 +48,20 @@ export function endingOf(
       const shared = `volume ${culprit.id}, which goes with it, failed: ${errors.get(culprit)}`;
       // A backup is of use without the others, so one broken repository must not prevent all.
       const error = errors.get(volume) ?? (kind === 'backup' ? undefined : shared);
-      return error === undefined ? [] : failed(volume, error, nowMs);
+      return error === undefined ? [] : failed(withDamagedLog(volume), error, nowMs);
     });
   const change = kind === 'move' ? whyMoveIsOutdated(view, peers, context) : whyRestoreIsTorn(peers);
   if (change === undefined) return [];
   return peers.map((volume) => (isAutomatic ? withdrawn : failed)(volume, change, nowMs));
+}
+
+/** The next failover then takes the copy alone, and only with a user's consent. */
+function withDamagedLog(volume: Operating): VolumeRow {
+  const { log, operation } = volume;
+  const isDamaged = operation.kind === 'failover' && operation.status?.isLogDamaged;
+  return isDamaged && log?.chain
+    ? { ...volume, log: { ...log, chain: { ...log.chain, isDamaged } } }
+    : volume;
 }
 
 /** Returns why the leader's own operation is no longer needed. A move that has stopped tasks goes on. */

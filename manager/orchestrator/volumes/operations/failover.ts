@@ -5,6 +5,7 @@ import { compareCopies, recordOf } from '#proto/types/volumes/copies.ts';
 import { dataFolderOf, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { coveredUntilMs, isLogDamaged, standbyMarkOf } from '../database/coverage.ts';
 import { isOutdated, oldDataAcceptanceOf } from '../outdated.ts';
 import { waysOutOf } from '../recovery.ts';
 import type { Placed } from './begin.ts';
@@ -20,7 +21,7 @@ const LATE_MS_MAX = 15 * MINUTE_MS;
 /** Whether a volume's standby copy lacks more than its owner expects, at a time when the data was still written. */
 export function isStandbyOld(view: StoreView, volume: VolumeRow, atMs: number): boolean {
   const everyMs = standbyIntervalOf(settingLabelsOf(view, volume)) ?? 0;
-  return volume.standby !== undefined && atMs - volume.standby.atMs > everyMs + LATE_MS_MAX;
+  return volume.standby !== undefined && atMs - coveredUntilMs(volume, atMs) > everyMs + LATE_MS_MAX;
 }
 
 /** Returns why these lost volumes, which share tasks, cannot fail over together; undefined if they can. */
@@ -47,14 +48,21 @@ export function whyNoFailover(
 /** Describes the danger if a failover would lose more than its owner expects. */
 function oldCopyDangerOf(view: StoreView, volume: Placed, nowMs: number): string | undefined {
   const { id, standby } = volume;
-  const isOld = isOutdated(volume)
-    ? ['older', 'unknown'].includes(compareCopies(standby?.mark, recordOf(dataFolderOf(volume))))
-    : isStandbyOld(view, volume, lastUpMs(view, volume, nowMs));
-  if (!isOld) return undefined;
-  const age = isOutdated(volume)
+  const age = whyOld(view, volume, nowMs);
+  return (
+    age &&
+    `the standby copy of ${id} is of ${isoTime(standby?.atMs ?? 0)}, ${age}: to take it anyway, run "shoal volume failover ${id} --accept ${oldDataAcceptanceOf(volume)}"`
+  );
+}
+
+function whyOld(view: StoreView, volume: Placed, nowMs: number): string | undefined {
+  if (isLogDamaged(volume)) return 'and the log that continues it has a gap, or is damaged';
+  if (!isOutdated(volume))
+    return isStandbyOld(view, volume, lastUpMs(view, volume, nowMs)) ? 'long before the loss' : undefined;
+  const order = compareCopies(standbyMarkOf(volume), recordOf(dataFolderOf(volume)));
+  return order === 'older' || order === 'unknown'
     ? 'before the data with which its node has returned'
-    : 'long before the loss';
-  return `the standby copy of ${id} is of ${isoTime(standby?.atMs ?? 0)}, ${age}: to take it anyway, run "shoal volume failover ${id} --accept ${oldDataAcceptanceOf(volume)}"`;
+    : undefined;
 }
 
 function lastUpMs({ nodes }: StoreView, { data, servedAtMs = 0 }: Placed, nowMs: number): number {

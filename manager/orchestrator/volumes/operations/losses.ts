@@ -12,6 +12,7 @@ import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume, WriteLoss } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { failoverAsOfMs, hasOtherWriters, losesNothing } from '../database/coverage.ts';
 import { groupOf } from './group.ts';
 import { dataLossOf } from './nodes.ts';
 import type { Operating, VolumeRow } from './operation.ts';
@@ -40,11 +41,12 @@ function newLossOf(view: StoreView, volume: Operating, nowMs: number): WriteLoss
   const { nodeId, stamp, pendingLoad } = volume.data ?? {};
   if (!replacesData(kind) || (kind !== 'failover' && !isAutomatic) || !nodeId || !stamp || pendingLoad)
     return undefined;
+  if (kind === 'failover' && volume.operation.replay && losesNothing(view, volume)) return undefined;
   const group = groupOf(view, volume);
   const isSilent = standby?.isFenced || dataLossOf(view, nodeId) === undefined;
   return {
     ...{ id: sharedIdOf(volume, group) ?? id, kind, nodeId, nodeName: nodeNameOf(view.nodes, nodeId), stamp },
-    ...{ group: group.map((each) => each.id), atMs: nowMs, fromMs: fromMsOf(volume) },
+    ...{ group: group.map((each) => each.id), atMs: nowMs, fromMs: fromMsOf(view, volume, nowMs) },
     ...lastMarkOf(volume),
     ...(isSilent && { untilMs: nowMs }),
   };
@@ -68,11 +70,13 @@ function sharedIdOf({ id, data, losses = [] }: Volume, group: readonly Volume[])
 }
 
 /** A backup that does not name its pause has the time of its upload, which is later. */
-function fromMsOf(volume: Operating): number {
+function fromMsOf(view: StoreView, volume: Operating, nowMs: number): number {
   const { standby, status } = volume.operation;
+  // The log does not have the files of other services.
+  if (standby && hasOtherWriters(view, volume)) return standby.atMs;
   const uploadMs = status?.backup?.atMs ?? 0;
   return (
-    standby?.atMs ??
+    failoverAsOfMs(view, volume, nowMs) ??
     status?.asOfMs ??
     Math.min(uploadMs, outcomeOf(volume, 'backup')?.startedAtMs ?? uploadMs)
   );

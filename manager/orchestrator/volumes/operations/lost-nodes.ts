@@ -5,6 +5,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { NodeChoice } from '#scheduler/choose-node.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf } from '../bindings.ts';
+import { whyNotConfirmed } from '../database/reasons.ts';
 import { waysOutOf } from '../recovery.ts';
 import { whyHeldBack, whyRejoined } from './absences.ts';
 import {
@@ -97,7 +98,13 @@ function refusalOf(view: StoreView, volume: Volume): string | undefined {
   if (action === 'wait') return `volume ${id} waits for the operator: ${waysOutOf(view, volume)}`;
   if (volume.data?.isHeldBack)
     return `its node has not reported since the managers were stopped or without a quorum, and may still be off or booting. Starting it loses nothing. If it is lost, ${waysOutOf(view, volume)}`;
-  if (action === 'standby') return undefined;
+  if (action === 'standby') {
+    const unconfirmed = volume.standby && whyNotConfirmed(view, volume);
+    return (
+      unconfirmed &&
+      `${unconfirmed}. Starting the node loses nothing. If it is lost, ${waysOutOf(view, volume)}`
+    );
+  }
   // The repository may have backups of an earlier volume with this name.
   if (lastBackup === undefined)
     return `volume ${id} has no backup: run "shoal volume reset ${id}" to start empty`;

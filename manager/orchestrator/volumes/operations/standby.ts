@@ -1,6 +1,7 @@
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import type { ChangedService } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { setupOf } from '#proto/types/volumes/database-log.ts';
 import { dataFolderOf, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { NodeChoice } from '#scheduler/choose-node.ts';
@@ -12,6 +13,7 @@ import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { servicesOfStack, stackOf } from '../../stacks.ts';
 import { withoutLostWitness } from '../cold-start.ts';
+import { losesNothing } from '../database/coverage.ts';
 import { isOutdated } from '../outdated.ts';
 import { isFailoverSuspended, vitalManagersOf, whyHeldBack, withHeldRestore } from './absences.ts';
 import { tasksOfEarlierCopies, usageWithArrivals } from './arrivals.ts';
@@ -43,7 +45,9 @@ const FIRST_RETRY_MS = 5_000;
 /** After so many failures in a row, another node is tried. */
 const FAILURES_MAX = 3;
 /** A node that reboots keeps its copy, because another node would need all files. */
-const DOWN_MS_MAX = 5 * MINUTE_MS;
+export const STANDBY_DOWN_MS_MAX = 5 * MINUTE_MS;
+/** While a database's log has every commit, a copy only shortens the replay. */
+const LOGGED_EVERY_MS = 15 * MINUTE_MS;
 
 /** Begins a round of each standby copy at its interval, after a deployment's jobs, and when a writer has ended. A round that cannot begin is recorded as failed. */
 export const standbyController: Controller = {
@@ -179,11 +183,25 @@ function dueAtMs(view: StoreView, volume: Placed): number {
     );
   const { standby } = volume;
   if (standby === undefined || (!standby.isFenced && wantsFence(view, volume))) return 0;
-  if (lacksLastWrites(view, volume)) return 0;
+  if (lacksLastWrites(view, volume) || isDueForLog(volume)) return 0;
+  if (mayWaitLonger(view, volume, standby.nodeId)) return standby.atMs + LOGGED_EVERY_MS;
   return Math.min(
     standby.atMs + everyMs,
     ...migrationTimesOf(view, volume).filter((atMs) => atMs > standby.atMs),
   );
+}
+
+/** Whether the copy does not belong to the present chain, or the server's node asks for a new one. */
+function isDueForLog(volume: Volume): boolean {
+  const [setup, { log, standby }] = [setupOf(volume), volume];
+  if (setup === undefined || log?.chain?.nodeId !== standby?.nodeId) return false;
+  return standby?.chainId !== setup.chainId || log?.source?.outgrownCopyId === standby.id;
+}
+
+/** Only a round takes the copy away from a node that is drained or paused. */
+function mayWaitLonger(view: StoreView, volume: Volume, standbyNodeId: NodeId): boolean {
+  const isActive = view.nodes.get(standbyNodeId)?.spec.availability === 'active';
+  return isActive && !settingsOfVolume(view, volume).standbyEveryMs && losesNothing(view, volume);
 }
 
 /** Returns when the ready nodes have last changed. A failed round may have lacked one of them. */
@@ -216,12 +234,14 @@ function startRound(view: StoreView, volumes: readonly Placed[], target: NodeId,
   } as const;
   return volumes.map((volume) => {
     const { nodeId, stamp } = volume.data;
+    const chainId = volume.log?.chain?.nodeId === target ? setupOf(volume)?.chainId : undefined;
     const standby = {
       id,
       nodeId: target,
       atMs: nowMs,
       writers: presentWritersOf(view, volume),
       ...(wantsFence(view, volume) && { isFenced: true }),
+      ...(chainId && { chainId }),
     };
     const bytesPerSecondMax = settingsOfVolume(view, volume).moveBytesPerSecondMax;
     const own = {
@@ -245,9 +265,9 @@ export function standbyTargetOf(
   const last = group.flatMap((volume) => outcomeOf(volume, 'standby') ?? [])[0];
   const current = standbyNodeOf(group);
   const status = current && view.nodes.get(current)?.status;
-  if (current && status && status.state !== 'ready' && nowMs - (status.sinceMs ?? 0) < DOWN_MS_MAX)
+  if (current && status && status.state !== 'ready' && nowMs - (status.sinceMs ?? 0) < STANDBY_DOWN_MS_MAX)
     return {
-      reason: `node ${nodeNameOf(view.nodes, current)}, which has the copy, is ${status.state}: another node takes over after ${DOWN_MS_MAX / MINUTE_MS} minutes`,
+      reason: `node ${nodeNameOf(view.nodes, current)}, which has the copy, is ${status.state}: another node takes over after ${STANDBY_DOWN_MS_MAX / MINUTE_MS} minutes`,
     };
   // Without such a manager, only another node could renew the lease.
   const vital = group.some((volume) => failsOverAlone(view, volume)) ? vitalManagersOf(view) : [];

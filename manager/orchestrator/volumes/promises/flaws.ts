@@ -11,6 +11,7 @@ import { nodeWordOf } from '../../nodes/word.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { decideRestart } from '../../succession.ts';
 import { boundTasksOf } from '../bindings.ts';
+import { whyNotConfirmed } from '../database/reasons.ts';
 import { type Placed, whyNoRepository } from '../operations/begin.ts';
 import { isStandbyOld, whyUnfenceable } from '../operations/failover.ts';
 import { nextTasksOf } from '../operations/group.ts';
@@ -23,7 +24,16 @@ import type { ImaginedLoss } from './imagined-loss.ts';
 
 /** Why the loss of a node would not end as labels say. */
 export interface Flaw {
-  readonly kind: 'quorum' | 'silence' | 'restart' | 'policy' | 'backup' | 'copy' | 'network' | 'placement';
+  readonly kind:
+    | 'quorum'
+    | 'silence'
+    | 'restart'
+    | 'policy'
+    | 'backup'
+    | 'copy'
+    | 'log'
+    | 'network'
+    | 'placement';
   readonly cause: string;
   /** A command that helps, and loses no data. */
   readonly next: string;
@@ -86,7 +96,9 @@ function lackOf(context: FlawContext, group: Group, volume: Placed): Flaw | unde
       next,
     };
   const cause = whyNoGoodCopy(context, group, volume);
-  return cause === undefined ? undefined : { kind: 'copy', cause, next };
+  if (cause !== undefined) return { kind: 'copy', cause, next };
+  const unconfirmed = whyNotConfirmed(view, volume);
+  return unconfirmed === undefined ? undefined : { kind: 'log', cause: unconfirmed, next };
 }
 
 function backupFlawOf(view: StoreView, volume: Placed): Flaw | undefined {

@@ -1,11 +1,13 @@
 import { absenceOf } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { boundTasksOf } from '../bindings.ts';
+import { isClaimComing } from '../database/reasons.ts';
 import { hasData, hasLiveData, type Placed } from '../operations/begin.ts';
 import { whyUnfenceable } from '../operations/failover.ts';
 import { groupOf } from '../operations/group.ts';
@@ -139,8 +141,11 @@ function withNextCopies({ view, usage, nowMs }: FlawContext, group: Group): Grou
   const renewed = (volume: Placed): Placed => {
     const { onNodeLoss, backupSchedule = 'never' } = settingsOfVolume(view, volume);
     const getsBackup = backupSchedule !== 'never' || volume.operation?.kind === 'backup';
+    // With its claim, a database fails over like any other volume.
+    const { [VOLUME_SETTINGS.database.label]: database, ...labels } = volume.labels ?? {};
     return {
       ...volume,
+      ...(database && isClaimComing(view, volume) && { labels }),
       ...(onNodeLoss === 'standby' &&
         copy && { standby: { ...copy, isFenced: !whyUnfenceable(view, volume) } }),
       ...(onNodeLoss === 'restore' && getsBackup && { lastBackup: { id: '', atMs: nowMs, sizeBytes: 0 } }),
