@@ -59,9 +59,10 @@ export async function failOverLost(client: Client, opts: FailoverOpts): Promise<
 /** Returns false if there is no copy; the managers then name the other ways out. */
 function announceCopy({ Name, State, Standby }: VolumeView): boolean {
   if (Standby?.At === undefined) return false;
-  console.log(
-    `The standby copy of volume ${Name} on ${Standby.Node} is ${ageOf(Standby.At, Date.now())} old.`,
-  );
+  const state = Standby.NoLoss
+    ? 'has every confirmed transaction'
+    : `is ${ageOf(Standby.LossSince ?? Standby.At, Date.now())} old`;
+  console.log(`The standby copy of volume ${Name} on ${Standby.Node} ${state}.`);
   if (!Standby.Automatic && State !== 'outdated')
     console.error(
       'WARNING: if the lost node is only unreachable, its task runs on until the node reaches a manager.',

@@ -48,7 +48,7 @@ export function volumeLine(
     adopt: `use the directory on ${To}`,
     unfollow: `tasks no longer follow it; its directory stays on ${From}`,
     move: `move from ${From} to ${To}`,
-    failover: `continue from the standby copy on ${To}; newer data stays on ${From}`,
+    failover: `continue from the standby copy on ${To}; the old data stays on ${From}`,
     restore: `restore a backup on ${To}; newer data stays on ${From}`,
     reset: `start empty on ${To}; the data stays on ${From}`,
     keep: `no service uses it; the data stays on ${To}`,

@@ -153,8 +153,11 @@ function momentPlan(name: string, plan: RestorePlan): Content {
 
 function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly takesOld: boolean }> {
   const services = Users.flatMap(({ Service, Bound }) => (Bound ? Service : [])).join(', ') || Name;
-  const age = relativeText(Date.parse(Standby?.At ?? ''), Date.now());
-  const notice = `${services} starts on ${Standby?.Node}, with the data of the standby copy (${age}). What was written since then is missing.`;
+  const age = relativeText(Date.parse(Standby?.LossSince ?? Standby?.At ?? ''), Date.now());
+  const data = Standby?.NoLoss
+    ? 'every confirmed transaction'
+    : `the data of the standby copy (${age}). What was written since then is missing`;
+  const notice = `${services} starts on ${Standby?.Node}, with ${data}.`;
   return {
     title: `Fail over ${Name}`,
     confirm: 'Fail over',

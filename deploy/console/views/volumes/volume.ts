@@ -115,6 +115,7 @@ function notices(volume: VolumeView): Content {
     volume.NotLoaded && `The restore is not complete: ${volume.NotLoaded}`,
     CannotMove && `The data has not left its node: ${CannotMove}`,
     volume.Standby?.Error && `The standby copy is not renewed: ${volume.Standby.Error}`,
+    volume.Standby?.LogWarning && `A failover may lose transactions: ${volume.Standby.LogWarning}`,
     LastBackup?.Warning,
     ...Users.map(({ Warning }) => Warning),
   ];

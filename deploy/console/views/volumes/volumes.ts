@@ -44,9 +44,12 @@ const COLUMNS: readonly Column<VolumeView>[] = [
 
 export function standbyCopy({ Standby }: VolumeView): Content {
   if (Standby === undefined) return muted('none');
-  const { At, Node, Error: error } = Standby;
+  const { At, Node, NoLoss, LogWarning, Error: error } = Standby;
   const copy = At ? html`${h(Time, { at: At })} on ${Node}` : muted('not complete yet');
-  return html`${copy} ${error && h(Badge, { tone: 'error', text: 'not renewed' })}`;
+  const log = NoLoss
+    ? h(Badge, { tone: 'good', text: 'no loss' })
+    : LogWarning && h(Badge, { tone: 'warning', text: 'may lose transactions' });
+  return html`${copy} ${log} ${error && h(Badge, { tone: 'error', text: 'not renewed' })}`;
 }
 
 export function lastBackup(volume: VolumeView): Content {
