@@ -162,7 +162,8 @@ export class Leases implements AsyncDisposable {
     this.#cancelTimer?.();
     if (this.#stopping.signal.aborted || !(keepsAnything(this.#terms) || released.length > 0)) return;
     this.#cancelTimer = clock.timer(RENEW_EVERY_MS, () => void this.#renewals.run());
-    if (held.length === 0 || (await this.#grants.renew(held, ask, this.#stopping.signal))) this.#renewedAtMs = clock.monotonicMs();
+    if (held.length === 0 || (await this.#grants.renew(held, ask, this.#stopping.signal)))
+      this.#renewedAtMs = clock.monotonicMs();
     void this.#instructions.run();
     const failure = await this.#applyFences();
     if (failure !== undefined && failure !== this.#failure)
@@ -174,7 +175,12 @@ export class Leases implements AsyncDisposable {
   async #instructKeeper(): Promise<string | undefined> {
     const { instructKeeper, log } = this.#modules;
     const { held, watched, tied } = this.#terms;
-    const orders = { held, ...(watched && { watched }), ...(tied && { tied }), renewedAtMs: this.#renewedAtMs };
+    const orders = {
+      held,
+      ...(watched && { watched }),
+      ...(tied && { tied }),
+      renewedAtMs: this.#renewedAtMs,
+    };
     const failure = await instructKeeper(orders).then(() => undefined, messageOf);
     if (failure !== undefined && failure !== this.#keeperFailure)
       log.warn('cannot instruct the lease keeper, retrying', { err: failure });

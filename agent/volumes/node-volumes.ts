@@ -5,6 +5,7 @@ import { unlessLate } from '#proto/base/wake.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { isWitness } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import { readableData } from './access.ts';
 import type { VolumeContainer } from './disk.ts';
@@ -219,10 +220,7 @@ function isAwaited(assigned: NodeAssignments | undefined): boolean {
   const { nodeId } = assigned.self;
   return assigned.volumes
     .values()
-    .some(
-      ({ data, standby }) =>
-        (data?.isHeldBack && data.nodeId === nodeId) || (standby?.isAwaited && standby.nodeId === nodeId),
-    );
+    .some(({ data }) => (data?.isHeldBack && data.nodeId === nodeId) || isWitness(data, nodeId));
 }
 
 /** Lets any number of callers wait for the next change of something that they then read again. */

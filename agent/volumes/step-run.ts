@@ -7,7 +7,7 @@ import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/
 import { isOlder } from '#proto/types/volumes/copies.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { type OperationStep, STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
-import type { OperationStatus } from '#proto/types/volumes/volume.ts';
+import type { OperationStatus, WriteMark } from '#proto/types/volumes/volume.ts';
 import { namesOf, readableData } from './access.ts';
 import type { LocalVolume, StagingPaths, VolumeDisk } from './disk.ts';
 import { replacementObstacle, standbyFaultOf } from './plan/admission.ts';
@@ -29,6 +29,8 @@ export interface StepModules {
 export interface StepListeners {
   readonly onProgress: () => void;
   readonly onEnd: () => void;
+  /** See `Marker.advanceIfWritten`. */
+  readonly markWrites: () => Promise<WriteMark | undefined>;
 }
 
 /** Performs the current step of an operation once, and keeps its status. Disposing of it aborts the step and waits for it. */
@@ -130,8 +132,13 @@ export class StepRun implements AsyncDisposable {
       return { ...(await this.#callRunner({ ...disk.stagingPaths(name), isStaged }, signal)), ...record };
     const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
     signal.throwIfAborted();
-    if (STEPS[step].completesStaging) await disk.completeStaging(name, { id, kind, stamp, ...record });
-    return { ...result, ...record };
+    const { completesStaging, isFinal } = STEPS[step];
+    const later = completesStaging || isFinal ? await this.#modules.markWrites() : undefined;
+    // A live upload may have taken hours, so it has only the writes from before its start for sure.
+    if (!completesStaging) return { ...result, ...record };
+    const moment = later ? { mark: later } : record;
+    await disk.completeStaging(name, { id, kind, stamp, ...moment });
+    return { ...result, ...moment };
   }
 
   /** Changes nothing, because the lost node may return. Managers that were restored may know only of an earlier copy. */

@@ -2,6 +2,7 @@ import { Coalescer } from '#proto/base/coalescer.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { AssignedOperation, AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { awaitsWitnesses } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { LocalVolume, VolumeContainer } from './disk.ts';
 import { Marker } from './marker.ts';
@@ -246,7 +247,9 @@ export class VolumeKeeper implements AsyncDisposable {
   #dueOperation(facts: VolumeFacts): AssignedOperation | undefined {
     const operation = ownOperation(facts);
     if (this.#step !== undefined || operation === undefined || operation.step === 'stop') return undefined;
-    return facts.volume?.standby?.isAwaited && STEPS[operation.step].work === 'read' ? undefined : operation;
+    return awaitsWitnesses(facts.volume?.data) && STEPS[operation.step].work === 'read'
+      ? undefined
+      : operation;
   }
 
   /** Whether the next step fixes the moment of a standby copy or a backup. */
@@ -260,6 +263,7 @@ export class VolumeKeeper implements AsyncDisposable {
     if (operation === undefined || facts.volume === undefined) return;
     this.#step = new StepRun(facts.volume, operation, {
       ...this.#modules,
+      markWrites: () => this.#marker.advanceIfWritten(facts),
       onEnd: () => void this.reconcile(),
     });
   }

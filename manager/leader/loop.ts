@@ -95,8 +95,8 @@ export class LeaderLoop {
   }
 
   async #noteColdStart(): Promise<void> {
-    const { store } = this.#modules;
-    const update = coldStartUpdate(store.view());
+    const { store, clock } = this.#modules;
+    const update = coldStartUpdate(store.view(), Math.floor(clock.wallMs()));
     if (update.changes.length > 0) await store.update(update);
   }
 

@@ -1,7 +1,7 @@
 import { withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { RowOf, TableName } from './schema.ts';
 
-const UNHASHED_OF_STANDBY = { writers: undefined, mark: undefined, isAwaited: undefined };
+const UNHASHED_OF_STANDBY = { writers: undefined, mark: undefined };
 
 /** Leaves out the fields that managers of older releases drop without harm, and names steps as they do. */
 const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
@@ -49,7 +49,14 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
         folder: copy.folder && { ...copy.folder, mark: undefined, isOutdated: undefined },
         asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined, mark: undefined })),
       })),
-      data: data && { ...data, replacement: undefined, isUnconfirmed: undefined, isHeldBack: undefined },
+      data: data && {
+        ...data,
+        replacement: undefined,
+        isUnconfirmed: undefined,
+        isHeldBack: undefined,
+        copyCheck: undefined,
+        newerCopy: undefined,
+      },
       standby: standby && { ...standby, ...UNHASHED_OF_STANDBY },
       operation: operation && {
         ...withStoredStep(operation),

@@ -13,7 +13,7 @@ import type {
   VolumeCopy,
   VolumeFolder,
 } from '#proto/types/volumes/volume.ts';
-import { unawaited } from '../orchestrator/volumes/cold-start.ts';
+import { withWitnessReport } from '../orchestrator/volumes/copy-check.ts';
 import { confirmed } from '../orchestrator/volumes/data.ts';
 import { isQuorumDeparting } from '../orchestrator/volumes/operations/absences.ts';
 import { withEndedLosses } from '../orchestrator/volumes/operations/losses.ts';
@@ -169,7 +169,7 @@ function reportedRow(row: VolumeRow, report: Received): VolumeRow {
     report.nowMs,
   );
   return withoutRemovedData(
-    withOwnStatus(withMarks(withLogReport(reported, report), report), report),
+    withOwnStatus(withMarks(withLogReport(withWitnessReport(reported, report), report), report), report),
     report,
   );
 }
@@ -180,8 +180,8 @@ function withMarks(row: VolumeRow, { nodeId, folder, standbyMark }: Received): V
   const mark = nodeId === data?.nodeId ? folder?.mark : standbyMark;
   const isNewest = mark && isSameStamp(mark, data?.stamp) && isOlder(newestOf(row), mark);
   if (nodeId !== standby?.nodeId) return isNewest && nodeId === data?.nodeId ? { ...row, mark } : row;
-  if (!isNewest) return { ...row, standby: unawaited(standby) };
-  return { ...row, mark, standby: { ...unawaited(standby), mark, atMs: mark.atMs } };
+  if (!isNewest) return row;
+  return { ...row, mark, standby: { ...standby, mark, atMs: mark.atMs } };
 }
 
 /** A machine that has joined again reports the very folder that its former node had set aside. */

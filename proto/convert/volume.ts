@@ -58,7 +58,6 @@ const standby = messageConverter<types.StandbyCopy, wire.StandbyCopy>('standby c
   pauseMs: optional(uint64),
   isFenced: optional(flag),
   mark: optional(mark),
-  isAwaited: optional(flag),
   chainId: optional(text),
   writers: optional(optionalList(id<ServiceId>())),
 });
@@ -134,6 +133,18 @@ const loadTasks = messageConverter<types.LoadTasks, wire.LoadTasks>('tasks of a 
   admitted: list(id<TaskId>()),
 });
 
+const copyCheck = messageConverter<types.CopyCheck, wire.CopyCheck>('check of copies', {
+  sinceMs: uint64,
+  witnesses: list(
+    messageConverter<types.Witness, wire.Witness>('witness', { nodeId, count: optional(uint64) }),
+  ),
+});
+
+const newerCopy = messageConverter<types.NewerCopy, wire.NewerCopy>('newer copy', {
+  nodeId,
+  generation: uint64,
+});
+
 const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volume', {
   stamp,
   state: word<types.VolumeState>('state of a volume', { new: true, found: true, ready: true }),
@@ -144,6 +155,8 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   isUnconfirmed: optional(flag),
   isHeldBack: optional(flag),
   isKept: optional(since({ release: '0.7.0', what: 'the kept older data of a volume' }, flag)),
+  copyCheck: optional(copyCheck),
+  newerCopy: optional(newerCopy),
   standbyId: optional(uint64),
   replacement: optional(replacement),
   pendingLoad: optional(pendingLoad),

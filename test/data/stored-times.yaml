@@ -18,6 +18,7 @@ shifted:
   - task.status.atMs
   - task.status.startedAtMs
   - task.updatedAtMs
+  - volume.data.copyCheck.sinceMs
   - volume.data.replacement.asOfMs
   - volume.data.replacement.atMs
   - volume.data.replacement.earlier.asOfMs

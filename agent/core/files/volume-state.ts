@@ -1,12 +1,14 @@
 import { existsSync, lstatSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
-import { replaceFile, syncToDiskNow } from '../linux/files/durable.ts';
+import { replaceFile, syncToDisk, syncToDiskNow } from '../linux/files/durable.ts';
 import { isEmptyFolder } from '../linux/files/folder.ts';
 import { unlessMissing } from '../linux/files/handle.ts';
 import { maybeReadText } from '../linux/files/maybe-read.ts';
+import { getXattr, SyscallError, setXattrAsync } from '../linux/sys.ts';
 
 /*
  * The folder of a volume has the containers' files in `_data`, and the daemon's files beside it. So one rename moves the
@@ -18,6 +20,8 @@ export const DATA = '_data';
 export const FILLING = '.filling';
 const STAMP = 'stamp.json';
 const MARK = 'mark.json';
+/** Has the mark of a `_data` on a file system of its own, whose snapshots lack the files beside it. Containers cannot see it. */
+const MARK_ATTRIBUTE = 'trusted.shoal.mark';
 /** Exists if a stamped volume had files when it was last seen. Contains the identity of its `_data`. */
 const HAS_FILES = '.has-files';
 
@@ -40,9 +44,10 @@ export function inspectVolume({ folder, isInUse }: { folder: string; isInUse: bo
   const isEmpty = isEmptyFolder(join(folder, DATA));
   if (stamp === undefined) return { content: isEmpty ? 'empty' : 'files' };
   const identity = `${stats.ino} ${stats.birthtimeNs}`;
-  const mark = parseMark(maybeReadText(join(folder, MARK)) ?? '', stamp);
+  const isMissing = isEmpty && !isMeantEmpty(folder, identity, isInUse);
+  const mark = readMark(folder, stamp, isMissing);
   const record = { stamp, ...(mark && { mark }) };
-  if (isEmpty) return { ...record, content: isMeantEmpty(folder, identity, isInUse) ? 'empty' : 'missing' };
+  if (isEmpty) return { ...record, content: isMissing ? 'missing' : 'empty' };
   noteFiles(folder, identity);
   return { ...record, content: 'files' };
 }
@@ -77,8 +82,43 @@ export async function writeStamp(folder: string, { uid, generation }: VolumeStam
   await replaceFile(join(folder, STAMP), `${JSON.stringify({ uid, generation })}\n`);
 }
 
+/** Writes the attribute first, so that no loss of power leaves a file that names an attribute which `_data` lacks. */
 export async function writeMark(folder: string, mark: WriteMark): Promise<void> {
-  await replaceFile(join(folder, MARK), `${JSON.stringify(mark)}\n`);
+  const isInData = await maybeMarkData(folder, mark);
+  await replaceFile(join(folder, MARK), `${JSON.stringify({ ...mark, ...(isInData && { isInData }) })}\n`);
+}
+
+/** Returns false if `_data` needs no attribute, or its file system has none. Setting one counts as a change for the next copy. */
+async function maybeMarkData(folder: string, mark: WriteMark): Promise<boolean> {
+  const path = dataPathOf(folder);
+  const isApart = (await stat(path)).dev !== (await stat(folder)).dev;
+  if (!isApart && markOfData(folder, mark) === undefined) return false;
+  try {
+    await setXattrAsync(path, MARK_ATTRIBUTE, Buffer.from(JSON.stringify(mark)));
+  } catch (error) {
+    if (error instanceof SyscallError && ['EOPNOTSUPP', 'ENOTSUP', 'EPERM'].includes(error.code))
+      return false;
+    throw error;
+  }
+  await syncToDisk(path);
+  return true;
+}
+
+/** Files that have had the attribute and now lack it count as from before the first mark. A disk that is not mounted does not. */
+function readMark(folder: string, stamp: VolumeStamp, isMissing: boolean): WriteMark | undefined {
+  const text = maybeReadText(join(folder, MARK)) ?? '';
+  const value = maybeParseJson(text);
+  const isInData = isJsonObject(value) && value['isInData'] === true;
+  return markOfData(folder, stamp) ?? (isInData && !isMissing ? undefined : parseMark(text, stamp));
+}
+
+function markOfData(folder: string, stamp: VolumeStamp): WriteMark | undefined {
+  return parseMark(getXattr(dataPathOf(folder), MARK_ATTRIBUTE)?.toString() ?? '', stamp);
+}
+
+/** `_data` may be a symbolic link. */
+function dataPathOf(folder: string): string {
+  return `${join(folder, DATA)}/.`;
 }
 
 /** Ignores the mark of an earlier stamp. */

@@ -151,6 +151,15 @@ export function setXattr(path: SysPath, name: string, value: Uint8Array): void {
   checked('lsetxattr', native.lsetxattr(cPath(path), name, value, value.length, 0), `${path} ${name}`);
 }
 
+/** Like `setXattr`, on another thread, because the file system may be frozen. */
+export async function setXattrAsync(path: string, name: string, value: Uint8Array): Promise<void> {
+  await checkedAsync(
+    'lsetxattr',
+    native.lsetxattr.async(path, name, value, value.length, 0),
+    `${path} ${name}`,
+  );
+}
+
 /** Linux limits a value and the list of names to this size. Reused, as trees have many files. */
 const xattrBuffer = Buffer.alloc(65_536);
 

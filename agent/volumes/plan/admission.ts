@@ -1,7 +1,7 @@
 import type { TaskId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isOlder } from '#proto/types/volumes/copies.ts';
-import { holdsTasks, isSameStamp } from '#proto/types/volumes/rules.ts';
+import { awaitsWitnesses, holdsTasks, isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { StandbyCopy, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { LocalVolume } from '../disk.ts';
 import { hasData, isOutdated, nextChange, ownOperation, type VolumeFacts } from './next-change.ts';
@@ -41,11 +41,11 @@ export function objectionTo(facts: VolumeFacts, dataPath: string): Objection | u
 
 /** Returns what a task must await although the folder has the right stamp. */
 function awaitedForData(facts: VolumeFacts): string | undefined {
-  const { id: name, data, standby } = facts.volume ?? {};
+  const { id: name, data } = facts.volume ?? {};
   if (data?.state === 'new') return `the managers to record volume ${name}`;
   if (isOutdated(facts)) return `a decision: ${outdatedData(name ?? '')}`;
-  return standby?.isAwaited
-    ? `the node of the standby copy to confirm that volume ${name} is current`
+  return awaitsWitnesses(data)
+    ? `the other nodes to confirm that they have no newer copy of volume ${name}`
     : undefined;
 }
 

@@ -1,7 +1,7 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isOlder, newestOf, recordOf } from '#proto/types/volumes/copies.ts';
-import { isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
+import { isSameStamp, isWitness, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { AsideFolder, VolumeData, VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import type { LocalFolder, LocalVolume, Staging } from '../disk.ts';
 import { isScratch } from '../disk.ts';
@@ -65,7 +65,7 @@ export function hasData({ folder }: LocalVolume, stamp: VolumeStamp | undefined)
 
 /** Whether the managers know of a later state than the node's folder has: another generation, or writes that a snapshot lacks. */
 export function isOutdated({ volume, local }: Omit<VolumeFacts, 'self'>): boolean {
-  return isOlder(recordOf(local.folder), newestOf(volume));
+  return volume?.data?.newerCopy !== undefined || isOlder(recordOf(local.folder), newestOf(volume));
 }
 
 /** Whether the node has the data that tasks follow, with all that the managers know of. */
@@ -175,7 +175,9 @@ function standbyChange(facts: VolumeFacts): FolderChange | undefined {
       ? { kind: 'removeStandby' }
       : { kind: 'setStandbyAside', generation: local.standby?.stamp.generation ?? 0 };
   if (data === undefined) return givingUp(operation?.kind === 'remove');
-  if (data.isUnconfirmed && data.nodeId !== self) return undefined;
+  const isAhead =
+    isSameStamp(local.standby.stamp, data.stamp) && isOlder(newestOf(volume), local.standby.mark);
+  if (data.nodeId !== self && (data.isUnconfirmed || isWitness(data, self) || isAhead)) return undefined;
   const isNewer = mayExceed(local.standby, data);
   if (data.nodeId !== self) return keepsCopies(facts) && !isNewer ? undefined : givingUp(!isNewer);
   if (isSameStamp(local.folder?.stamp, data.stamp)) return givingUp(data.movedFrom !== undefined && !isNewer);
@@ -207,8 +209,8 @@ function ownFolderChange(
   if (state === 'ready' || isSameStamp(folder?.stamp, stamp) || isOlder(stamp, folder?.stamp))
     return undefined;
   if (state === 'found') {
-    const oldest = isKept ? { ...stamp, generation: stamp.generation - 1 } : stamp;
-    const isUsable = folder !== undefined && folder.content !== 'missing' && !isOlder(folder.stamp, oldest);
+    const isUsable =
+      folder !== undefined && folder.content !== 'missing' && (isKept || !isOlder(folder.stamp, stamp));
     return isUsable ? { kind: 'stamp', stamp } : undefined;
   }
   // A service may be deployed before the managers have heard of the folder. An empty start has a later generation.

@@ -26,7 +26,11 @@ export function taskCounts(view: StoreView, nodes: NodeLookup, service: Service)
   for (const task of view.tasks.lazyByService(service.id)) {
     const { state, specVersion } = task;
     if (isOfJob && specVersion !== run) continue;
-    if (state === TaskState.Running && (!isUnconfirmed(task, nodes) || isServedTask(view, service.id, task.task.id))) running++;
+    if (
+      state === TaskState.Running &&
+      (!isUnconfirmed(task, nodes) || isServedTask(view, service.id, task.task.id))
+    )
+      running++;
     if (isOfJob && state === TaskState.Complete) completed++;
     else if (!isAskedToStop(task) && !isLost(task, nodes)) wanted++;
   }

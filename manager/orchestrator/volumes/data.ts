@@ -58,7 +58,7 @@ function newStamp(view: StoreView, { wasRemoved }: Row): VolumeStamp {
 /** Returns the data as its node, or a node with a newer generation, has reported it. */
 function withReports(view: StoreView, row: Row, data: VolumeData): VolumeData {
   const newer = newerCopyOf(row);
-  const { pendingLoad: _, ...loaded } = confirmed(data);
+  const { pendingLoad: _, copyCheck: _check, newerCopy: _copy, ...loaded } = confirmed(data);
   if (newer?.folder?.stamp)
     return { ...loaded, stamp: newer.folder.stamp, state: 'ready', nodeId: newer.nodeId };
   // While the former node is only down, it may be another machine that still writes.

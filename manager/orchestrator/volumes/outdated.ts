@@ -12,6 +12,7 @@ import { recoveriesOf } from './recovery.ts';
 
 /** The node decides this, because a late report may carry an earlier mark than the directory has. */
 export function isOutdated(volume: VolumeRow): boolean {
+  if (volume.data?.newerCopy !== undefined) return true;
   return dataFolderOf(volume)?.isOutdated === true && isSameStamp(volume.mark, volume.data?.stamp);
 }
 
@@ -39,8 +40,17 @@ export function waysOnOf(view: StoreView, volume: VolumeRow): [WayOn, ...WayOn[]
     const source = 'a rebuild of this member from the others, if they replicate its data';
     return [{ command: `shoal volume reset ${volume.id}`, source }, ...copies, keeping];
   }
-  const [best = keeping, ...others] = [...copies, keeping];
+  const [best = keeping, ...others] = [...waysToLaterData(view, volume), ...copies, keeping];
   return [best, ...others];
+}
+
+/** Managers follow a generation that they do not know only after a recovery, because any node could claim one. */
+function waysToLaterData({ nodes }: StoreView, { data, copies }: VolumeRow): WayOn[] {
+  const { nodeId, generation = 0 } = data?.newerCopy ?? {};
+  const isLater = generation > (data?.stamp.generation ?? 0);
+  if (!nodeId || !isLater || !copies.some((copy) => copy.nodeId === nodeId && copy.folder)) return [];
+  const source = `the data on ${nodeNameOf(nodes, nodeId)}, which the manager then follows`;
+  return [{ command: 'docker swarm init --force-new-cluster', source }];
 }
 
 /** Describes the directory of an outdated volume. */
@@ -48,6 +58,8 @@ export function outdatedText(view: StoreView, volume: VolumeRow): string {
   const { data, mark } = volume;
   const ownMs = dataFolderOf(volume)?.mark?.atMs;
   const node = data?.nodeId && nodeNameOf(view.nodes, data.nodeId);
+  if (data?.newerCopy)
+    return `node ${node} has returned with older data, as from a snapshot: ${nodeNameOf(view.nodes, data.newerCopy.nodeId)} has a copy with writes that it lacks`;
   const times = ownMs && mark ? `: it is of ${isoTime(ownMs)}, but was used until ${isoTime(mark.atMs)}` : '';
   return `node ${node} has returned with older data, as from a snapshot${times}`;
 }

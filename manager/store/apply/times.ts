@@ -3,7 +3,14 @@ import type { DnsName } from '#proto/types/dns.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
 import type { DatabaseLog } from '#proto/types/volumes/database-log.ts';
 import type { FirstStart } from '#proto/types/volumes/first-start.ts';
-import type { Replacement, Rewind, Volume, VolumeOperation, WriteLoss } from '#proto/types/volumes/volume.ts';
+import type {
+  Replacement,
+  Rewind,
+  Volume,
+  VolumeData,
+  VolumeOperation,
+  WriteLoss,
+} from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
 import type { Writer } from './writer.ts';
 
@@ -113,8 +120,17 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
     ...(volume.log && { log: shiftedLog(volume.log, shift) }),
     ...(firstStart && { firstStart: shiftedStart(firstStart, shift) }),
     ...(losses && { losses: losses.map((loss) => shiftedLoss(loss, shift)) }),
-    ...(data?.replacement && { data: { ...data, replacement: shiftedReplacement(data.replacement, shift) } }),
+    ...(data && { data: shiftedData(data, shift) }),
     ...(operation && { operation: shiftedOperation(operation, shift) }),
+  };
+}
+
+function shiftedData(data: VolumeData, shift: Shift): VolumeData {
+  const { replacement, copyCheck } = data;
+  return {
+    ...data,
+    ...(replacement && { replacement: shiftedReplacement(replacement, shift) }),
+    ...(copyCheck && { copyCheck: { ...copyCheck, sinceMs: shift(copyCheck.sinceMs) } }),
   };
 }
 

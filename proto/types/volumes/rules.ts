@@ -7,7 +7,7 @@ import { fullNamesOf } from '../stacks.ts';
 import { expandTemplates } from '../task-template.ts';
 import { mountsNothing } from './driver-options.ts';
 import { STEPS } from './steps.ts';
-import type { Volume, VolumeFolder, VolumeOperation, VolumeStamp } from './volume.ts';
+import type { Volume, VolumeData, VolumeFolder, VolumeOperation, VolumeStamp } from './volume.ts';
 
 /* The rules about volumes that managers and nodes must apply alike. */
 
@@ -68,7 +68,7 @@ export function overlapsOn(
   return users.some(({ serviceId, overlaps }) => overlaps && serviceId === task.serviceId);
 }
 
-/** Returns the nodes that have the volume's data, a copy or a log, or work on its operation. */
+/** Returns the nodes that have the volume's data, a copy or a log, work on its operation, or are asked for copies. */
 export function nodesOf({
   data,
   standby,
@@ -77,7 +77,16 @@ export function nodesOf({
   log,
 }: Pick<Volume, 'data' | 'standby' | 'operation' | 'copies' | 'log'>): NodeId[] {
   const all = [data, standby, operation, operation?.standby, ...copies, log?.chain, ...(log?.copies ?? [])];
-  return [...new Set(all.flatMap((each) => each?.nodeId ?? []))];
+  return [...new Set([...all, ...(data?.copyCheck?.witnesses ?? [])].flatMap((each) => each?.nodeId ?? []))];
+}
+
+/** Whether tasks and copies wait until other nodes have confirmed that they have nothing newer. */
+export function awaitsWitnesses(data: VolumeData | undefined): boolean {
+  return data?.copyCheck?.witnesses.some(({ count }) => count === undefined) ?? false;
+}
+
+export function isWitness(data: VolumeData | undefined, id: NodeId): boolean {
+  return data?.copyCheck?.witnesses.some(({ nodeId }) => nodeId === id) ?? false;
 }
 
 /** Whether an operation needs the volume's tasks stopped. */

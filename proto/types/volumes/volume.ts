@@ -76,8 +76,6 @@ export interface StandbyCopy {
   readonly writers?: readonly ServiceId[];
   /** The mark of the data at the copy's moment. */
   readonly mark?: WriteMark;
-  /** The managers may have gone back in time with the data, so no task starts until the copy's node has reported its mark. */
-  readonly isAwaited?: boolean;
   /** The chain of the database's log that continues the copy. */
   readonly chainId?: string;
 }
@@ -138,6 +136,27 @@ export interface VolumeData {
   readonly isHeldBack?: boolean;
   /** This generation is the outdated folder of the one before, which a user has kept. */
   readonly isKept?: boolean;
+  readonly copyCheck?: CopyCheck;
+  /** That check has found a copy with writes that this data lacks, although the marks may not show it. */
+  readonly newerCopy?: NewerCopy;
+}
+
+export interface NewerCopy {
+  readonly nodeId: NodeId;
+  readonly generation: number;
+}
+
+/** The only manager has started with the data. If that was from a snapshot, only other nodes can know. */
+export interface CopyCheck {
+  readonly sinceMs: number;
+  /** The nodes that have not reported since. Never empty. */
+  readonly witnesses: readonly Witness[];
+}
+
+export interface Witness {
+  readonly nodeId: NodeId;
+  /** The count of the data's mark when tasks stopped waiting for this node. Absent while they wait. */
+  readonly count?: number;
 }
 
 /** A restore, failover or reset, as a step of the data back in time. */

@@ -6,8 +6,8 @@ import { getXattr, listXattrs, SyscallError, setXattr } from '../../linux/sys.ts
 /** Overlayfs keeps its own state in these attributes. They are not part of a file, and an archive must not set them. */
 const OVERLAY_PRIVATE = /^(trusted|user)\.overlay\./;
 const OPAQUE = 'trusted.overlay.opaque';
-/** SELinux labels follow the policy of one machine and are not part of a file. */
-const MACHINE_PRIVATE = 'security.selinux';
+/** SELinux labels follow the policy of one machine, and the marks of volumes are the daemon's. Neither is part of a file. */
+const MACHINE_PRIVATE = /^(security\.selinux$|trusted\.shoal\.)/;
 
 /** Returns the extended attributes that belong to a file itself and are copied with it. */
 export function xattrsOf(path: string): Map<string, Buffer> {
@@ -22,7 +22,7 @@ export function xattrsOf(path: string): Map<string, Buffer> {
 }
 
 function isPortable(name: string): boolean {
-  return !OVERLAY_PRIVATE.test(name) && name !== MACHINE_PRIVATE;
+  return !OVERLAY_PRIVATE.test(name) && !MACHINE_PRIVATE.test(name);
 }
 
 /**

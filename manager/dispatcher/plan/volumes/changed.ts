@@ -40,8 +40,7 @@ function rowChanges({ id, row, previous }: RowEvent<'volume'>, view: StoreView):
   const isUrgent =
     Boolean(row?.operation ?? previous?.operation) ||
     !sameValue(previous?.data, row?.data) ||
-    !sameValue(previous?.log?.claim, row?.log?.claim) ||
-    Boolean(previous?.standby?.isAwaited);
+    !sameValue(previous?.log?.claim, row?.log?.claim);
   const nodes = [previous, row].flatMap((volume) => (volume ? receiversOf(view, volume) : []));
   return [...new Set(nodes)].map((nodeId) => ({ nodeId, id, isUrgent }));
 }

@@ -1,4 +1,5 @@
 import { chainOf, type LogChain, type LogReplay } from '#proto/types/volumes/database-log.ts';
+import { awaitsWitnesses } from '#proto/types/volumes/rules.ts';
 import type { Volume, WriteMark } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf } from '../bindings.ts';
@@ -26,8 +27,8 @@ export function standbyChainOf(volume: VolumeRow): LogChain | undefined {
 
 /** Whether a failover would keep every confirmed commit. Managers that may have gone back in time cannot know that. */
 export function losesNoCommit(volume: VolumeRow): boolean {
-  const { log, data, standby } = volume;
-  const isDoubtful = data?.isUnconfirmed || standby?.isAwaited;
+  const { log, data } = volume;
+  const isDoubtful = data?.isUnconfirmed || data?.newerCopy || awaitsWitnesses(data);
   return log?.claim.state === 'sync' && !isDoubtful && standbyChainOf(volume) !== undefined;
 }
 

@@ -36,11 +36,12 @@ export function keepOlderData(
 
 /** A new generation, so that no other snapshot passes for it. It counts as a restore, so that migrations run again. */
 function keptDataOf(volume: Placed, operationId: number, nowMs: number): VolumeData {
-  const { nodeId, stamp, replacement } = volume.data;
+  const { nodeId, stamp, replacement, newerCopy } = volume.data;
+  const generation = Math.max(stamp.generation, newerCopy?.generation ?? 0);
   const earlier = rewindsOf(replacement).slice(0, EARLIER_REWINDS_MAX);
   const asOfMs = Math.min(nowMs, dataFolderOf(volume)?.mark?.atMs ?? 0);
   return {
-    ...{ nodeId, stamp: nextGeneration(stamp), state: 'found', isKept: true },
+    ...{ nodeId, stamp: nextGeneration({ ...stamp, generation }), state: 'found', isKept: true },
     replacement: {
       kind: 'restore',
       operationId,

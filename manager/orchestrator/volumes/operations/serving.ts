@@ -24,7 +24,8 @@ export function servesUntilMs(view: StoreView, { data, servedAtMs }: VolumeRow, 
 /** Removes the tasks of reports that have expired, so that counting tasks needs no clock. */
 export const servedTasksController: Controller = {
   name: 'served-tasks',
-  plan: (view, { scope, nowMs }) => joinPlans(volumesInScope(view, scope).map((each) => planExpiry(each, nowMs))),
+  plan: (view, { scope, nowMs }) =>
+    joinPlans(volumesInScope(view, scope).map((each) => planExpiry(each, nowMs))),
 };
 
 function planExpiry(volume: Volume, nowMs: number): Plan {

@@ -1,6 +1,7 @@
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import type { ChangedService } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { isOlder, recordOf } from '#proto/types/volumes/copies.ts';
 import { setupOf } from '#proto/types/volumes/database-log.ts';
 import { dataFolderOf, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -12,7 +13,7 @@ import { stateOf, volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { servicesOfStack, stackOf } from '../../stacks.ts';
-import { withoutLostWitness } from '../cold-start.ts';
+import { planCopyCheck } from '../copy-check.ts';
 import { losesNothing } from '../database/coverage.ts';
 import { isOutdated } from '../outdated.ts';
 import { isFailoverSuspended, vitalManagersOf, whyHeldBack, withHeldRestore } from './absences.ts';
@@ -77,10 +78,11 @@ function planCopy(view: StoreView, volume: Volume, context: OperationContext): P
     withNewWriters(view, volume) ??
     withoutUnwantedFence(view, volume) ??
     withHeldRestore(view, volume) ??
-    withoutLostWitness(view, volume) ??
     (isIdle ? withoutUnwanted(view, volume) : undefined);
   if (row !== undefined) return { changes: [put(row)] };
-  return isIdle ? planRound(view, volume, context) : EMPTY_PLAN;
+  return (
+    planCopyCheck(view, volume, context.nowMs) ?? (isIdle ? planRound(view, volume, context) : EMPTY_PLAN)
+  );
 }
 
 function intervalOf(view: StoreView, volume: Volume): number | undefined {
@@ -114,11 +116,13 @@ export function withoutUnwantedFence(view: StoreView, volume: Volume): VolumeRow
   };
 }
 
-/** Returns the row without what its labels no longer ask for; undefined if it has none of that. The copy of lost data stays. */
+/** Returns the row without what its labels no longer ask for; undefined if it has none of that. The copy of lost or older data stays. */
 function withoutUnwanted(view: StoreView, volume: Volume): VolumeRow | undefined {
   const { standby, ...without } = volume;
   if ((standby ?? outcomeOf(volume, 'standby')) === undefined) return undefined;
-  const isWanted = hasData(volume) && (intervalOf(view, volume) !== undefined || !hasLiveData(view, volume));
+  const isNewer = isOutdated(volume) || isOlder(recordOf(dataFolderOf(volume)), standby?.mark);
+  const isWanted =
+    hasData(volume) && (intervalOf(view, volume) !== undefined || !hasLiveData(view, volume) || isNewer);
   return isWanted ? undefined : { ...without, outcomes: majorOutcomesOf(volume) };
 }
 
@@ -151,7 +155,6 @@ function roundGroupOf(view: StoreView, volume: Placed): Volume[] {
 function planRound(view: StoreView, volume: Volume, context: OperationContext): Plan {
   if (
     !(getsStandby(view, volume) || (isLeftWithCopy(volume) && lacksLastWrites(view, volume))) ||
-    volume.standby?.isAwaited ||
     !hasLiveData(view, volume) ||
     (whyUnreadable(view, volume) ?? whyHeldBack(view, volume)) !== undefined ||
     dataFolderOf(volume) === undefined

@@ -64,14 +64,14 @@ test('marks: a running task stops when the managers learn of newer data', async 
   t.deepEqual(lab.executor.running(), []);
 });
 
-test('marks: tasks and copies wait while the managers wait for the node of the standby copy', async (t) => {
+test('marks: tasks and copies wait while the managers wait for other nodes', async (t) => {
   await using lab = await new NodeLab().withData();
-  const standby = { id: 1, nodeId: OTHER, atMs: 0 };
+  const copyCheck = { sinceMs: 0, witnesses: [{ nodeId: OTHER }] };
   const operation = operationOf('backup', 'upload', { stamp: stampOf(1) });
-  await lab.assign(volumeOf(dataOf(1), { operation, standby: { ...standby, isAwaited: true } }), ['a']);
-  t.regex(lab.statusOf('a')?.error ?? '', /waiting for the node of the standby copy/);
+  await lab.assign(volumeOf(dataOf(1, { copyCheck }), { operation }), ['a']);
+  t.regex(lab.statusOf('a')?.error ?? '', /waiting for the other nodes/);
   t.deepEqual([lab.work, lab.reported?.folder?.mark], [[], undefined]);
-  await lab.assign(volumeOf(dataOf(1), { operation, standby }), ['a']);
+  await lab.assign(volumeOf(dataOf(1), { operation }), ['a']);
   t.deepEqual([lab.work, lab.statusOf('a')?.state], [['backup upload'], TaskState.Running]);
 });
 
@@ -80,6 +80,32 @@ test('marks: a copy gets a mark of its own, which its upload reports', async (t)
   for (const step of ['prepare', 'copy-rest', 'upload'] as const)
     await lab.assign(volumeOf(dataOf(1), { operation: operationOf('backup', step, { stamp: stampOf(1) }) }));
   t.like(lab.reported?.status, { isDone: true, mark: { count: 1 } });
+});
+
+test('marks: a snapshot from the start of a pause has a lower mark than its copy', async (t) => {
+  await using lab = await new NodeLab().withData();
+  lab.disk.setContainers('db', [WRITER]);
+  await lab.clock.advance(1);
+  const standby = { id: 1, nodeId: OTHER, atMs: 0 };
+  await lab.assign(
+    volumeOf(dataOf(1), { operation: operationOf('standby', 'pause', { stamp: stampOf(1), standby }) }),
+  );
+  t.like(lab.reported, { folder: { mark: { count: 3 } }, status: { isDone: true, mark: { count: 3 } } });
+});
+
+test('marks: a node keeps and reports a newer standby copy of which the managers know nothing', async (t) => {
+  await using lab = new NodeLab();
+  const data = dataOf(1, { nodeId: OTHER });
+  const standby = { id: 1, nodeId: SELF.nodeId, atMs: 0, mark: markOf(9) };
+  const operation = operationOf('standby', 'replicate', { id: 1, stamp: stampOf(1), standby });
+  await lab.assign(volumeOf(data, { operation }));
+  await lab.assign(volumeOf(data, { standby }));
+  await lab.assign(volumeOf(data, { mark: markOf(3) }));
+  const copyCheck = { sinceMs: 0, witnesses: [{ nodeId: SELF.nodeId, count: 3 }] };
+  await lab.assign(volumeOf({ ...data, copyCheck }, { mark: markOf(50) }));
+  t.is(lab.reported?.standbyMark?.count, 9);
+  await lab.assign(volumeOf(data, { mark: markOf(50) }));
+  t.is(lab.reported?.standbyMark, undefined);
 });
 
 test('marks: a standby copy is not overwritten by older data, and is set aside if a user keeps that', async (t) => {

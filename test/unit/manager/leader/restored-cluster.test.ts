@@ -57,7 +57,7 @@ for (const policy of ['empty', 'restore', 'standby'])
     cluster.advance(60 * MINUTE_MS);
     t.is(cluster.describe('data'), 'a 1 ready');
     t.regex(suspendedView(cluster.view).Suspended.join(), /on-node-loss=\w+ of volume data/);
-    cluster.commit(coldStartUpdate(cluster.view).changes);
+    cluster.commit(coldStartUpdate(cluster.view, cluster.nowMs).changes);
     cluster.commit(resumption(cluster.view, cluster.nowMs).changes);
     cluster.advance(MINUTE_MS);
     t.regex(cluster.describe('data'), /^[bc] 2 ready/);

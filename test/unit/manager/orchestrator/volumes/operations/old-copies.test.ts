@@ -13,6 +13,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { awaitsWitnesses } from '#proto/types/volumes/rules.ts';
 import type { VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
@@ -63,7 +64,7 @@ class Lab extends OperatedCluster {
   }
 
   startCold(): void {
-    this.commit(coldStartUpdate(this.view).changes);
+    this.commit(coldStartUpdate(this.view, this.nowMs).changes);
     this.settle();
   }
 
@@ -123,19 +124,75 @@ test('snapshot: keeping it needs the danger, and makes it a new generation that 
   t.is(lab.problem, undefined);
 });
 
-test('snapshot of the only manager: tasks wait for the standby node, and only that can tell of a newer copy', (t) => {
-  const lab = new Lab();
+/** The only manager has started with the mark 5. `third` is the node of which its row knows no copy. */
+function restarted(labels?: LabelMap): { lab: Lab; third: NodeId; waits: () => boolean } {
+  const lab = new Lab(labels);
   lab.stall('copy');
   lab.release('a', '0.7.0', true);
+  lab.startCold();
   lab.reportMark(5);
+  return {
+    lab,
+    third: (lab.other === 'c' ? 'b' : 'c') as NodeId,
+    waits: () => awaitsWitnesses(lab.volume('data').data),
+  };
+}
+
+test('start of the only manager: tasks wait until each node has reported or is down, at most 2 minutes', (t) => {
+  const { lab, third, waits } = restarted();
+  lab.reportOf(lab.other, { hasStandby: true, standbyMark: lab.markOf(5) });
+  t.true(waits());
+  lab.lose(third);
+  t.false(waits());
+  lab.nodeState(third, 'ready');
+  lab.reportOf(third, { hasStandby: true, standbyMark: lab.markOf(4) });
+  t.like(lab.volume('data'), { data: { copyCheck: undefined, newerCopy: undefined }, mark: { count: 5 } });
   lab.startCold();
-  lab.reportOf(lab.other === 'b' ? 'c' : 'b', { hasStandby: true, standbyMark: lab.markOf(99) });
-  t.like(lab.volume('data'), { mark: { count: 5 }, standby: { isAwaited: true } });
-  lab.reportOf(lab.other, { hasStandby: true, standbyMark: lab.markOf(20) });
-  t.like(lab.volume('data'), { mark: { count: 20 }, standby: { isAwaited: undefined, mark: { count: 20 } } });
-  lab.startCold();
-  lab.lose(lab.other);
-  t.falsy(lab.volume('data').standby?.isAwaited);
+  lab.reportMark(5);
+  lab.advance(2 * MINUTE_MS);
+  t.false(waits());
+});
+
+for (const [when, labels] of [
+  ['had another standby node', AUTOMATIC],
+  ['had no standby copy', {}],
+] as const)
+  test(`snapshot of the only manager from when the volume ${when}: the newer copy is found and offered`, (t) => {
+    const { lab, third } = restarted(labels);
+    lab.reportOf(third, { hasStandby: true, standbyMark: lab.markOf(20) });
+    t.like(lab.volume('data'), { mark: { count: 20 }, standby: { nodeId: third, isFenced: undefined } });
+    lab.reportMark(5, true);
+    lab.advance(10 * MINUTE_MS);
+    t.is(lab.problem?.next, 'shoal volume failover data');
+    t.notThrows(() => beginFailover(lab.view, 'data', {}, lab.context));
+  });
+
+test('snapshot of the only manager: a node that was down stops the tasks, also after their marks have caught up', (t) => {
+  const { lab, third } = restarted();
+  lab.lose(third);
+  lab.reportOf(lab.other, { hasStandby: true, standbyMark: lab.markOf(5) });
+  lab.reportMark(50);
+  lab.nodeState(third, 'ready');
+  lab.reportOf(third, { hasStandby: true, standbyMark: lab.markOf(20) });
+  t.regex(lab.problem?.cause ?? '', new RegExp(`${third} has a copy with writes that it lacks`));
+  t.is(lab.volume('data').standby?.nodeId, third);
+  t.throws(() => beginFailover(lab.view, 'data', {}, lab.context), { message: /--accept old-data:data/ });
+});
+
+test('snapshot of the only manager from before a move: nothing follows the claim, and kept data outranks it', (t) => {
+  const { lab, third } = restarted();
+  lab.reportOf(third, { folder: { stamp: { uid: lab.markOf(1).uid, generation: 3 } } });
+  t.is(lab.describe('data'), 'a 1 ready');
+  t.is(lab.problem?.next, 'docker swarm init --force-new-cluster');
+  lab.commit(keepOlderData(lab.view, 'data', ACCEPTED, lab.nowMs));
+  t.like(lab.volume('data').data, { stamp: { generation: 4 }, newerCopy: undefined });
+});
+
+test('a node that has reported since the start cannot stop a volume with a later claim', (t) => {
+  const { lab, third } = restarted();
+  lab.reportOf(third, {});
+  lab.reportOf(third, { hasStandby: true, standbyMark: lab.markOf(99) });
+  t.like(lab.volume('data'), { mark: { count: 5 }, standby: { nodeId: lab.other } });
 });
 
 test('cold start: a node that has not reported since is never replaced by itself, but after its report it is', (t) => {

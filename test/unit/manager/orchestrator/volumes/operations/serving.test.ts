@@ -114,7 +114,8 @@ test('status: a task with a plain volume counts as running until the reports end
   const cluster = new OperatedCluster();
   cluster.database(['data'], {});
   cluster.advance(MINUTE_MS);
-  const services = () => statusView(cluster.view, findProblems({ view: cluster.view, nowMs: cluster.nowMs })).Services;
+  const services = () =>
+    statusView(cluster.view, findProblems({ view: cluster.view, nowMs: cluster.nowMs })).Services;
   cluster.lose('a');
   serveFor(cluster, 2 * MINUTE_MS);
   t.like(services(), [{ Health: 'running', RunningTasks: 1 }]);
