@@ -22,13 +22,21 @@ async function end(): Promise<void> {
   process.exit();
 }
 
-function answer(daemon: Socket): void {
+/** Returns false if the process ends instead. */
+function followConfig(): boolean {
   const { work } = JSON.parse(readFileSync(configPath, 'utf8')) as KeeperConfig;
-  if (work?.release !== SHOAL_VERSION) return void end();
+  if (work?.release !== SHOAL_VERSION) {
+    void end();
+    return false;
+  }
   // A daemon that is connected would start the process again.
   standIn ??= new StandIn(work, () => void (daemons.size === 0 && end()));
   standIn.follow(work);
-  daemon.write(`${JSON.stringify(REPLY)}\n`);
+  return true;
+}
+
+function answer(daemon: Socket): void {
+  if (followConfig()) daemon.write(`${JSON.stringify(REPLY)}\n`);
 }
 
 function serve(daemon: Socket): void {
@@ -46,3 +54,5 @@ function serve(daemon: Socket): void {
 raiseProcessPriority();
 rmSync(controlPath, { force: true });
 createServer(serve).listen(controlPath);
+// The daemon may have ended while this process started.
+followConfig();
