@@ -7,6 +7,7 @@ import { boolQuery } from '#proto/http/types.ts';
 const UNRECORDED: readonly string[] = [
   'POST /shoal/plan',
   'POST /shoal/stacks/{name}/plan',
+  'POST /shoal/images/check',
   'POST /auth',
   // Each build on this connection gets a record.
   'POST /grpc',
@@ -79,6 +80,8 @@ const OBJECT_PARAMETERS: Readonly<Record<string, string>> = {
   'folder.create': 't',
   'image.get.read': 'names',
   'image.pull': 'fromImage',
+  'upload.blob': 'digest',
+  'upload.copy': 't',
   'upload.image': 't',
 };
 

@@ -10,8 +10,10 @@ export const DEFAULT_HOST = 'unix:///run/shoal/docker.sock';
 /** Returns the daemon's address or Docker context from --context or --host, SHOAL_HOST, DOCKER_HOST, `shoal login` or the default, in this order. */
 export function addressFor(command: Command): { readonly from: string; readonly address: string } {
   const opts = command.optsWithGlobals<{ host?: string; context?: string }>();
-  if (opts.context !== undefined)
-    return { from: '--context', address: addressOfContext(opts.context, command) };
+  if (opts.context !== undefined) {
+    refuseHost(command);
+    return { from: '--context', address: addressOfContext(opts.context, '--context') };
+  }
   const given = [
     ['--host', opts.host] as const,
     ...['SHOAL_HOST', 'DOCKER_HOST'].map((name) => [name, process.env[name]] as const),
@@ -23,19 +25,22 @@ export function addressFor(command: Command): { readonly from: string; readonly 
   return { from, address };
 }
 
-/** As for docker, the context `default` is DOCKER_HOST or this machine's daemon. */
-function addressOfContext(name: string, command: Command): string {
+function refuseHost(command: Command): void {
   // A subcommand's own --host, as of `service create`, names no daemon.
-  if (command.parent !== null) return addressOfContext(name, command.parent);
-  if (command.getOptionValue('host'))
+  if (command.parent !== null) refuseHost(command.parent);
+  else if (command.getOptionValue('host'))
     throw invalid('--context and --host both name a cluster: use only one of them');
+}
+
+/** As for docker, the context `default` is DOCKER_HOST or this machine's daemon. */
+export function addressOfContext(name: string, option: string): string {
   if (name === 'default') return process.env['DOCKER_HOST'] || DEFAULT_HOST;
   if (readContext(name, process.env) !== undefined) return name;
   const advice = name.includes('://')
     ? 'For an address, use --host'
     : '"shoal login HOST --context NAME" adds one';
   throw invalid(
-    `--context: there is no context ${JSON.stringify(name)}. The contexts are: ${contextNames().join(', ')}. ${advice}`,
+    `${option}: there is no context ${JSON.stringify(name)}. The contexts are: ${contextNames().join(', ')}. ${advice}`,
   );
 }
 

@@ -53,6 +53,10 @@ export const COMMANDS: Readonly<Record<string, Readonly<Record<string, CommandEn
       about: 'Manage services',
       load: async () => (await import('../cli/service.ts')).serviceCommand,
     },
+    image: {
+      about: 'Find the services whose images are outdated',
+      load: async () => (await import('../cli/image/image.ts')).imageCommand,
+    },
     run: {
       about: "Run a command once, with a service's image, environment, networks, secrets and mounts",
       load: async () => (await import('../cli/run/run.ts')).runCommand,

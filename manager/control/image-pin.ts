@@ -22,8 +22,18 @@ interface ResolvedImage {
   readonly taggedAtMs?: number;
 }
 
+interface ImageBlob {
+  readonly digest: string;
+  readonly size: number;
+}
+
 /** Resolves an image name through this node, other nodes and the registry. */
 export interface ImageResolver {
+  /** Reads images from the nodes by their digests. */
+  readonly exports?: {
+    blobsOf(digest: string, signal: AbortSignal): Promise<readonly ImageBlob[]>;
+    open(blob: ImageBlob, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  };
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;
   /** Returns the image that a manager has with this tag, or any node with this digest. No registry is asked. */
   resolveInCluster?(reference: string, signal: AbortSignal, via?: string): Promise<ResolvedImage | undefined>;

@@ -22,6 +22,7 @@ import type { DeploymentControl } from '../deployments/api/manager.ts';
 import { checkDeployment } from '../deployments/control/check-caller.ts';
 import { Deployments } from '../deployments/control/deployments.ts';
 import { BuiltImages } from '../deployments/history/built-images.ts';
+import { Releases } from '../deployments/history/releases.ts';
 import { StackRollbacks } from '../deployments/history/rollbacks.ts';
 import { Certificates } from '../ingress/certificates/control.ts';
 import { DnsSettings } from '../ingress/dns/control.ts';
@@ -77,6 +78,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): WholeC
   const control: WholeControl = {
     ...controlOfObjects(opts, shared),
     builtImages: new BuiltImages(shared),
+    releases: new Releases(shared),
     volumes: new Volumes(shared),
     attachments: new Attachments(shared),
     nodes: new Nodes(shared),

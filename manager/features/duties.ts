@@ -9,6 +9,8 @@ import { RECONCILE_OPTS } from '../deployments/controllers.ts';
 import { ImageFetches } from '../deployments/images/fetches.ts';
 import { ImageKeeper } from '../deployments/images/keeper.ts';
 import { NodeCalls, shownCause } from '../deployments/images/node-calls.ts';
+import type { ImageChecks } from '../deployments/outdated/checks.ts';
+import { dailyImageCheck } from '../deployments/outdated/duty.ts';
 import { deploymentResultRecorder } from '../deployments/results-metric.ts';
 import type { RunningDispatcher } from '../dispatcher/open.ts';
 import { keepCertificates } from '../ingress/certificates/keeper.ts';
@@ -47,6 +49,8 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   /** Reaches the nodes, to put images on them and to read logs. A simulation has neither. */
   readonly dialer?: RpcDialer;
   readonly sendHttp: SendHttp;
+  /** A simulation has no registries. */
+  readonly imageChecks?: ImageChecks;
   /** Writes the managers' backups and reads repositories back until the signal aborts. A simulation has none. */
   readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
 }
@@ -85,7 +89,8 @@ function dutiesOfTerm(
   const modules = { ...given, clock: store.clock };
   const machines = new SilentMachines({ ...modules, store });
   const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
-  const { dialer } = modules;
+  const estimator = new MemoryEstimator({ ...modules, store, loads: dispatcher.loads });
+  const { dialer, imageChecks } = modules;
   const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
   const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
   const calls = dialer && new NodeCalls({ store, dialer });
@@ -118,13 +123,11 @@ function dutiesOfTerm(
     await Promise.all([
       loop.run(signal),
       runDuty(scaling, { ...modules, store }, signal),
-      runDuty(
-        new MemoryEstimator({ ...modules, store, loads: dispatcher.loads }),
-        { ...modules, store },
-        signal,
-      ),
+      runDuty(estimator, { ...modules, store }, signal),
       machines.run(signal),
       keeper?.run(signal),
+      imageChecks &&
+        runDuty(dailyImageCheck({ ...modules, store, imageChecks }, signal), { ...modules, store }, signal),
       syncRaftMembership({ ...modules, store, consensus, membership }, signal),
       keepNodes({ ...modules, store, consensus, membership }, signal),
       modules.keepBackedUp?.(signal),

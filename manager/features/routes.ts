@@ -19,9 +19,11 @@ import { swarmRoutes } from '../api/swarm.ts';
 import { taskRoutes } from '../api/tasks.ts';
 import { builderRoutes } from '../deployments/api/builder.ts';
 import { stackHistoryRoutes } from '../deployments/api/history.ts';
+import { releaseRoutes } from '../deployments/api/releases.ts';
 import { deploymentRoutes } from '../deployments/api/routes.ts';
 import { planRoutes } from '../deployments/forecast/routes.ts';
 import { nodeImagesRoute } from '../deployments/images/kept.ts';
+import { type ImageCheckManager, imageCheckRoutes } from '../deployments/outdated/routes.ts';
 import { certificateRoutes } from '../ingress/certificates/routes.ts';
 import { dnsRoutes } from '../ingress/dns/routes.ts';
 import { httpRouteListRoutes } from '../ingress/list.ts';
@@ -49,6 +51,7 @@ import type { WholeControl } from './control.ts';
 export type WholeManager = AccessManager &
   AlertManager &
   HistoryManager &
+  ImageCheckManager &
   LogManager & { readonly control: WholeControl };
 
 type FeatureModules = ClusterApiModules<WholeManager> & Partial<CatalogModules>;
@@ -110,6 +113,8 @@ function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Ro
     ...lifecycleRoutes(handlers),
     ...stackHistoryRoutes(handlers),
     ...deploymentRoutes(handlers, modules),
+    ...releaseRoutes(handlers),
+    ...imageCheckRoutes(handlers, modules),
     ...builderRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
     ...restoreRoutes(handlers, modules),

@@ -45,4 +45,14 @@ export const BUILD_ROUTES = {
   }>('build'),
   /** Stores the archive of a layer, compressed or not. A prune removes it unless an image has it by then. */
   'POST /shoal/uploads/layer': operation<{ takes: 'application/x-tar'; reply: { DiffID: string } }>('build'),
+  /** Stores the index or manifest `Digest` with its `Blobs` under the name `t`, or returns the blobs that are `Missing` for that. */
+  'POST /shoal/uploads/copy': operation<{
+    query: { t: string };
+    body: { Digest: string; Blobs: readonly string[] };
+    reply: { Missing: readonly string[] };
+  }>('build'),
+  /** Stores a blob with this `digest`. A prune removes it unless an image has it by then. */
+  'POST /shoal/uploads/blob': operation<{ query: { digest: string }; takes: 'application/octet-stream' }>(
+    'build',
+  ),
 };

@@ -6,6 +6,7 @@ import type { ExportSignal } from '../types/settings/export.ts';
 import type { DrainState } from './fleet.ts';
 import type { ClusterDisks } from './node.ts';
 import { operation } from './operation.ts';
+import type { DriftView } from './releases.ts';
 
 /** The response of GET /shoal/audit. */
 export interface AuditView {
@@ -62,6 +63,8 @@ export interface StatusView {
   readonly Services: readonly ServiceStatusView[];
   /** The volumes and bind mounts of services that have no backup. That is no problem. Absent if there is none. */
   readonly WithoutBackup?: readonly string[];
+  /** The services that were changed by hand since their deployments. That is no problem. Absent if there is none. */
+  readonly Drift?: readonly DriftView[];
 }
 
 /** `Problem` describes the fields. */

@@ -12,6 +12,7 @@ import { NODE_ROUTES } from './node.ts';
 import { OBSERVING_ROUTES } from './observing.ts';
 import { PLAN_ROUTES } from './plans.ts';
 import { PROJECT_ROUTES } from './projects.ts';
+import { RELEASE_ROUTES } from './releases.ts';
 import { RESTORE_TEST_ROUTES } from './restore-tests.ts';
 import { RESTORE_ROUTES } from './restores.ts';
 import { SERVICE_ROUTES } from './services.ts';
@@ -23,6 +24,7 @@ import { WATCH_ROUTES } from './watch.ts';
 /** The routes that Docker's API does not have. Their handlers, the clients, the reference and the OpenAPI document follow from it. */
 export const OWN_ROUTES = {
   ...STACK_ROUTES,
+  ...RELEASE_ROUTES,
   ...BUILD_ROUTES,
   ...SERVICE_ROUTES,
   ...PLAN_ROUTES,

@@ -91,6 +91,8 @@ export interface DeploymentRequest extends StackJson {
   readonly NoBackup?: boolean;
   readonly Message?: string;
   readonly GitCommit?: string;
+  /** The `[CONTEXT/]STACK` whose images it promotes. */
+  readonly ImagesFrom?: string;
   /** Nanoseconds after which the stack is removed with its volumes, unless it is deployed again; 0 for never. Default: as before. */
   readonly Expires?: number;
   /** The stack expires, and is refused if it uses anything of another one. */
@@ -224,6 +226,8 @@ export interface DeploymentStatusView {
   readonly EndedAt?: string;
   readonly Message?: string;
   readonly GitCommit?: string;
+  /** The `[CONTEXT/]STACK` whose images it promotes. */
+  readonly ImagesFrom?: string;
   readonly Services: readonly ServiceProgressView[];
   readonly Failure?: FailureView;
   /** Full names. */
@@ -354,9 +358,11 @@ export interface StackDanger extends StackProblem {
  */
 export const SOURCES_LABEL = 'internal.shoal.sources';
 
-/** A service that has the label. */
+/** A service that has the label, or that of its bases. */
 export interface BuiltService {
   readonly Sources: string;
+  /** The value of the label `internal.shoal.bases`. */
+  readonly Bases?: string;
   readonly Image: string;
   /** The mounted images by their targets. */
   readonly Mounts: Readonly<Record<string, string>>;
@@ -383,6 +389,8 @@ export interface DeploymentView {
   readonly Failure?: string;
   readonly Message?: string;
   readonly GitCommit?: string;
+  /** The `[CONTEXT/]STACK` whose images it promotes. */
+  readonly ImagesFrom?: string;
   /** The deployment that this rollback restores. */
   readonly Restores?: number;
 }

@@ -65,6 +65,7 @@ const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deploy
   restores: optional(uint64),
   message: optional(text),
   gitCommit: optional(text),
+  imagesFrom: optional(text),
   isConfined: optional(flag),
 });
 

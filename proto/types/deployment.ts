@@ -75,6 +75,8 @@ export interface DeploymentSpec {
   readonly restores?: number;
   readonly message?: string;
   readonly gitCommit?: string;
+  /** The `[CONTEXT/]STACK` whose images it has promoted, as its author has named that. */
+  readonly imagesFrom?: string;
   /** When its command started, before any build, by the leader's clock. */
   readonly startedAtMs?: number;
   /** Its author is not an administrator, so the services that it writes become confined. */

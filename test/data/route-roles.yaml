@@ -68,6 +68,7 @@ viewer:
   - GET /shoal/services/{id}/revisions
   - GET /shoal/services/{id}/rollout
   - GET /shoal/services/{id}/schedule
+  - GET /shoal/images/tags
   - GET /shoal/stacks
   - GET /shoal/stacks/{name}/deployments
   - GET /shoal/stacks/{name}/deployments/{number}
@@ -120,6 +121,9 @@ deployer:
   - POST /shoal/builders/{id}/connect
   - POST /shoal/folders
   - GET /shoal/stacks/{name}/builder
+  - POST /shoal/images/check
+  - POST /shoal/uploads/blob
+  - POST /shoal/uploads/copy
   - POST /shoal/uploads/image
   - POST /shoal/uploads/layer
   - POST /shoal/plan
@@ -133,6 +137,9 @@ deployer:
   - DELETE /shoal/stacks/{name}
   - GET /shoal/stacks/{name}/baseline
   - GET /shoal/stacks/{name}/preview
+  - GET /shoal/stacks/{name}/release
+  - GET /shoal/stacks/{name}/export
+  - POST /shoal/stacks/{name}/export
   - GET /shoal/stacks/{name}/removal
   - POST /shoal/stacks/{name}/abort
   - POST /shoal/stacks/{name}/builds

@@ -30,6 +30,7 @@ import {
   readConfig,
 } from './cluster/build-bases.ts';
 import { storeBuiltImage } from './cluster/built-elsewhere.ts';
+import { ImageExports } from './cluster/exports.ts';
 import { KeptImages } from './cluster/kept-images.ts';
 import { checkImageContent, checkImageUse, type UseOpts } from './cluster/project-images.ts';
 import { type BlobSurveyor, type ProofOpts, RegistryProofs } from './cluster/registry-proofs.ts';
@@ -90,6 +91,7 @@ const PUBLIC_MS_MAX = 10_000;
 export class Images implements ImagesOfEngine {
   readonly kept: KeptImages;
   readonly proofs: RegistryProofs;
+  readonly exports: ImageExports;
   readonly #modules: ImagesModules;
   readonly #fetcher: Fetcher;
   readonly #resolver: Resolver;
@@ -104,6 +106,7 @@ export class Images implements ImagesOfEngine {
     this.#resolver = new Resolver(modules);
     this.kept = new KeptImages(modules.store);
     this.proofs = new RegistryProofs(modules);
+    this.exports = new ImageExports(modules);
   }
 
   /** HTTP client for addresses that are not registries: remote build contexts, ADD and `docker import`. */

@@ -59,8 +59,11 @@ export function localTag(table: ImageTable, nameOrId: string): LocalTag | undefi
   const image = maybeFindImage(table, nameOrId);
   if (!image) return undefined;
   const named = findName(table, nameOrId);
-  const { digest, mediaType, size } = named?.target ?? image.manifest;
-  const found = { digest, mediaType, size, platforms: named?.platforms ?? [configPlatform(image.config)] };
+  // An index that was built or copied here has no name with its digest.
+  const wanted = tryParseReference(nameOrId)?.digest;
+  const entry = named ?? (wanted === undefined ? undefined : byTarget(table, wanted));
+  const { digest, mediaType, size } = entry?.target ?? image.manifest;
+  const found = { digest, mediaType, size, platforms: entry?.platforms ?? [configPlatform(image.config)] };
   if (named === undefined || named.name.includes('@')) return found;
   const { taggedAtMs, copiedFrom } = named;
   const mayHaveMoved = cameFromRegistry(table, named);
@@ -86,6 +89,10 @@ function findByReference(table: ImageTable, reference: Reference): StoredImage |
   const named = table.name(fullName(wanted));
   if (named) return table.get(named.image);
   return wanted.digest === undefined ? undefined : byManifest(table, wanted.digest);
+}
+
+function byTarget(table: ImageTable, digest: Digest): ImageName | undefined {
+  return [...table.names(), ...table.kept()].find(({ target }) => target.digest === digest);
 }
 
 function byManifest(table: ImageTable, digest: Digest): StoredImage | undefined {

@@ -81,19 +81,30 @@ export class RegistryClient {
     return { descriptor: { mediaType, digest, size: bytes.length }, bytes };
   }
 
+  /** Returns the digest of a tag. Sends only HEAD, which no registry counts as a pull. */
+  async currentDigest(tag: string, signal?: AbortSignal): Promise<Digest> {
+    const digest = String((await this.#head(tag, signal))['docker-content-digest']);
+    if (isDigest(digest)) return digest;
+    throw refused('its response to HEAD has no header Docker-Content-Digest');
+  }
+
+  async #head(tagOrDigest: string, signal?: AbortSignal): Promise<HttpResponse['headers']> {
+    const path = this.#path(`manifests/${tagOrDigest}`);
+    const response = await this.#request(
+      { method: 'HEAD', path, headers: { accept: ACCEPT }, signal },
+      this.#pull(),
+    );
+    response.drop();
+    return response.headers;
+  }
+
   /** Sends HEAD; undefined if refused, so that a GET follows: a HEAD error has no reason, and some registries lack HEAD. */
   async #manifestHeaders(
     tagOrDigest: string,
     signal?: AbortSignal,
   ): Promise<HttpResponse['headers'] | undefined> {
-    const path = this.#path(`manifests/${tagOrDigest}`);
     try {
-      const response = await this.#request(
-        { method: 'HEAD', path, headers: { accept: ACCEPT }, signal },
-        this.#pull(),
-      );
-      response.drop();
-      return response.headers;
+      return await this.#head(tagOrDigest, signal);
     } catch (error) {
       if (error instanceof RegistryError) return undefined;
       throw error;

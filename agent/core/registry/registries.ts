@@ -105,10 +105,17 @@ export class Registries implements Disposable {
     };
     try {
       const insecure = isInsecure ? [reference.domain] : [];
-      return await this.#withFirstEndpoint(reference, 'pull', auth, signal, fetch, insecure);
+      return await this.#withFirstEndpoint(reference, 'pull', auth, signal, fetch, { insecure });
     } catch (error) {
       throw pullError(error, reference);
     }
+  }
+
+  /** Returns the digest of a tag, and downloads nothing. Throws the response of a busy registry instead of waiting. */
+  currentDigest(reference: Reference, auth?: RegistryAuth, signal?: AbortSignal): Promise<Digest> {
+    const ask = (client: RegistryClient): Promise<Digest> =>
+      client.currentDigest(reference.tag ?? 'latest', signal);
+    return this.#withFirstEndpoint(reference, 'pull', auth, signal, ask, { waits: false });
   }
 
   /** Returns the repository of a reference as a source of image content, after checking that the registry responds. */
@@ -137,7 +144,7 @@ export class Registries implements Disposable {
   ): Promise<RegistryClient> {
     const insecure = isInsecure ? [reference.domain] : [];
     const work = (client: RegistryClient): Promise<RegistryClient> => Promise.resolve(client);
-    return await this.#withFirstEndpoint(reference, 'push', auth, signal, work, insecure);
+    return await this.#withFirstEndpoint(reference, 'push', auth, signal, work, { insecure });
   }
 
   /** `docker login`: throws if the registry does not accept the credentials. */
@@ -164,7 +171,7 @@ export class Registries implements Disposable {
     credentials: RegistryAuth | undefined,
     signal: AbortSignal | undefined,
     work: (client: RegistryClient, behind: readonly RegistryClient[]) => Promise<T>,
-    insecure: readonly string[] = [],
+    { insecure = [], waits = true }: { readonly insecure?: readonly string[]; readonly waits?: boolean } = {},
   ): Promise<T> {
     if (domain === CLUSTER_DOMAIN)
       throw new ShoalError(
@@ -179,13 +186,13 @@ export class Registries implements Disposable {
     for (const [at, endpoint] of endpoints.entries()) {
       let isThere = false;
       try {
-        const client = this.#clientOf(endpoint, { domain, path }, credentials);
+        const client = this.#clientOf(endpoint, { domain, path }, credentials, waits);
         await client.probe(signal);
         isThere = true;
         const behind = endpoint.mirror ? endpoints.slice(at + 1) : [];
         return await work(
           client,
-          behind.map((next) => this.#clientOf(next, { domain, path }, credentials)),
+          behind.map((next) => this.#clientOf(next, { domain, path }, credentials, waits)),
         );
       } catch (error) {
         signal?.throwIfAborted();
@@ -202,11 +209,13 @@ export class Registries implements Disposable {
     endpoint: Endpoint,
     { domain, path: repository }: Reference,
     credentials: RegistryAuth | undefined,
+    waits: boolean,
   ): RegistryClient {
     const http = this.#httpOf(endpoint);
     // Credentials for the registry must not be sent to a mirror.
     const shown = endpoint.mirror ? undefined : credentials;
     const onBusy = (answer: RegistryError): Disposable => {
+      if (!waits) throw answer;
       this.#busy.set(answer, domain);
       return { [Symbol.dispose]: () => void this.#busy.delete(answer) };
     };

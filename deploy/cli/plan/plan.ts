@@ -14,6 +14,9 @@ interface Opts {
   readonly json: boolean;
 }
 
+/** The status of `--exit-code`, as for Terraform: every command exits with 1 after an error. */
+export const EXIT_DIFFERS = 2;
+
 /** `shoal service plan`: passes unknown options on to `docker service update`. */
 export function addServicePlan(service: Command): void {
   service
@@ -36,7 +39,7 @@ export function addServicePlan(service: Command): void {
 export async function planStackDeploy(
   file: string,
   name: string | undefined,
-  opts: Opts & { readonly prune: boolean },
+  opts: Opts & { readonly prune: boolean; readonly exitCode?: boolean },
   command: Command,
 ): Promise<void> {
   const stackName = name ?? basename(dirname(resolve(file)));
@@ -45,7 +48,10 @@ export async function planStackDeploy(
   console.error(
     `This is the plan of "docker stack deploy". For that of "shoal deploy", name the file with -f.`,
   );
-  await printPlan(command, await planOfCommand(clientFor(command), args), opts.json);
+  const plan = await planOfCommand(clientFor(command), args);
+  await printPlan(command, plan, opts.json);
+  const differs = plan.Objects.length > 0 || plan.Services.some(({ Action }) => Action !== 'none');
+  if (opts.exitCode && differs) process.exitCode = EXIT_DIFFERS;
 }
 
 /** `shoal what-if …`. */

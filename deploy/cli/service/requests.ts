@@ -40,11 +40,10 @@ export async function sendSpec<Of extends `POST /services/${'create' | '{id}/upd
 }
 
 async function authHeaders(image: string): Promise<Record<string, string>> {
-  const { credentialsFor } = await import('../stack/registry-credentials.ts');
+  const { authHeadersOf, credentialsFor } = await import('../stack/registry-credentials.ts');
   const { byImage, warnings } = await credentialsFor([image]);
   for (const warning of warnings) console.error(warning);
-  const auth = byImage.get(image);
-  return auth ? { 'X-Registry-Auth': Buffer.from(JSON.stringify(auth)).toString('base64url') } : {};
+  return authHeadersOf(byImage.get(image));
 }
 
 /** Throws if the update is paused or rolled back. `earlier` is the service before the change. */

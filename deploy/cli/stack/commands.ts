@@ -75,6 +75,13 @@ function withFileOptions(command: Command): Command {
         'policy',
       ]),
     )
+    .option('--pull-bases', 'ask registries for the base images of builds, and build again if one has moved')
+    .addOption(
+      new Option(
+        '--images-from <stack>',
+        'promote a release: build nothing, and run the digests that this [CONTEXT/]STACK runs',
+      ).conflicts(['pull', 'pullBases', 'build', 'rebuild', 'buildOn']),
+    )
     .option('--verbose', 'also show the details of the plan that need no action', false)
     .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false)
     .option(
@@ -204,6 +211,7 @@ function addPlan(stack: Command): void {
     .description('Show what "shoal deploy" would change; build and change nothing');
   withFileOptions(plan)
     .option('--json', 'print the plan as JSON', false)
+    .option('--exit-code', 'exit with 2 if anything differs, 0 if nothing does, and 1 after an error', false)
     .option('--prune', 'with FILE: also remove services that the file does not name', false)
     .addHelpText(
       'after',
@@ -230,7 +238,7 @@ function addPlan(stack: Command): void {
           opts.projectDirectory ||
           opts.keepOrphans ||
           opts.strict ||
-          (opts.preview ?? opts.expires) !== undefined
+          (opts.preview ?? opts.expires ?? opts.imagesFrom ?? opts.pullBases) !== undefined
         )
           plan.error(`error: name the file with -f, as for "shoal deploy": -f ${first}`);
         await planStackDeploy(first, second, opts, plan);

@@ -2,9 +2,11 @@ import type { DeploymentRequest, StackPlanView } from '#proto/api/stacks.ts';
 import { asWarning } from '#proto/text/deployment-problems.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { type Preview, previewImagePrefixOf } from '#proto/types/previews.ts';
+import { shortName } from '#proto/types/stacks.ts';
+import type { LoadedStack } from '../compose/load.ts';
 import { acceptedPulls, policiesFor } from './build/pulls.ts';
 import { buildFor, imageOf } from './build/run-builds.ts';
-import type { Run } from './deploy-run.ts';
+import type { Promotion, Run } from './deploy-run.ts';
 import { gitCommitOf } from './git-commit.ts';
 import { credentialsFor } from './registry-credentials.ts';
 import type { StackClient } from './stack-client.ts';
@@ -26,10 +28,21 @@ export async function planOf({ stack, loaded }: Run, request: DeploymentRequest)
   return loaded.decrypted.hideInPlan(await stack.plan(request));
 }
 
+/** Returns the services whose images a plan must not look up. */
+function uncopiedOf({ name, stack }: LoadedStack, { images, problems }: Promotion): string[] {
+  const copied = new Set(images.filter(({ copy }) => copy).map(({ service }) => service));
+  return stack.Services.map(({ Name }) => Name).filter(
+    (each) => copied.has(each) || problems.some(({ Service }) => Service === shortName(name, each)),
+  );
+}
+
 export async function requestOf(run: Run): Promise<DeploymentRequest> {
   const { stack, builds, directory } = run.loaded;
   const { keepOrphans, replace = false, observe, ignoreRequests, backup, message, expires } = run.opts;
-  const pulled = stack.Services.filter((service) => buildFor(service, builds) === undefined);
+  const local = run.promotion?.images.filter(({ isLocal, target }) => isLocal && target === undefined) ?? [];
+  const pulled = stack.Services.filter(
+    (service) => !buildFor(service, builds) && !local.some((each) => each.service === service.Name),
+  );
   const [credentials, commit] = await Promise.all([
     credentialsFor(pulled.map(imageOf)),
     gitCommitOf(directory),
@@ -42,6 +55,7 @@ export async function requestOf(run: Run): Promise<DeploymentRequest> {
   return {
     ...stack,
     PullPolicies: policiesFor(run.loaded, run.opts),
+    ...(run.promotion && { Unbuilt: uncopiedOf(run.loaded, run.promotion) }),
     Accept: [...(run.opts.accept ?? []), ...acceptedPulls(run.loaded, run.opts)],
     RegistryAuth: Object.fromEntries(logins),
     KeepOthers: keepOrphans || run.opts.only !== undefined,

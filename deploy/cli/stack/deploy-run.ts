@@ -1,3 +1,4 @@
+import type { ReleasedService } from '#proto/api/releases.ts';
 import type { StackBaseline, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import type { Preview } from '#proto/types/previews.ts';
@@ -28,6 +29,9 @@ export interface DeployOpts extends PullOpts, ProjectOpts {
   readonly replace?: boolean;
   readonly message?: string;
   readonly buildOn?: string;
+  /** `[CONTEXT/]STACK`. */
+  readonly imagesFrom?: string;
+  readonly exitCode?: boolean;
   /** Nanoseconds. */
   readonly observe?: number;
   readonly ignoreRequests?: boolean;
@@ -47,6 +51,33 @@ export interface Run extends WatchModules {
   /** The daemon's address or Docker context. */
   readonly address: string;
   readonly notices: NoticePrinter;
+  readonly promotion?: Promotion;
+}
+
+/** The source of `--images-from`, and what the services get from it. */
+export interface Promotion {
+  /** As the user has written it. */
+  readonly shown: string;
+  readonly stack: string;
+  readonly client: EngineClient;
+  readonly images: readonly PromotedImage[];
+  /** Those of services that `--only` leaves out do not count. */
+  readonly problems: readonly StackProblem[];
+  /** Why the cluster cannot pull an image, by its name. */
+  readonly unpulled: ReadonlyMap<string, string>;
+}
+
+export interface PromotedImage {
+  /** The full name. */
+  readonly service: string;
+  /** Where the service mounts the image; undefined if it runs it. */
+  readonly target: string | undefined;
+  readonly image: string;
+  readonly from?: ReleasedService;
+  /** It is built, and is not pulled, so it gets no login. */
+  readonly isLocal: boolean;
+  /** `of` is the name under which the cluster cannot pull it. */
+  readonly copy?: { readonly tag: string; readonly digest: string; readonly of?: string };
 }
 
 export interface RunOutcome extends Outcome {

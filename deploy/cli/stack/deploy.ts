@@ -10,11 +10,12 @@ import type { LoadOpts } from '../compose/project-files.ts';
 import { addressFor, clientFor } from '../context.ts';
 import { errorText } from '../error-text.ts';
 import { printJson } from '../output.ts';
+import { EXIT_DIFFERS } from '../plan/plan.ts';
 import { openBoard } from './board.ts';
 import { planBuilds } from './build/build-plan.ts';
 import { type BuildSite, findBuildSite } from './build/build-site.ts';
 import { BuildError } from './build/buildx.ts';
-import { chooseBuilds } from './build/pulls.ts';
+import { chooseBuilds, withPulledBases } from './build/pulls.ts';
 import { runBuilds } from './build/run-builds.ts';
 import { portableRecipe } from './build/sources.ts';
 import { StackImages } from './build/stack-images.ts';
@@ -32,6 +33,8 @@ import { addressLines, mainAddressOf } from './plan-text.ts';
 import { placeOf, previewOf } from './preview.ts';
 import { checkCluster } from './project-cluster.ts';
 import { namedStackOf } from './project-stack.ts';
+import { promote } from './promotion/promote.ts';
+import { withPromotedImages } from './promotion/source.ts';
 import { StackClient } from './stack-client.ts';
 import { withStoredLineEnds } from './stored-line-ends.ts';
 import { EXIT, exitWith, watchModules } from './watch.ts';
@@ -42,17 +45,26 @@ export function deploy(name: string | undefined, opts: DeployOpts, command: Comm
     try {
       if (opts.deps === false && opts.only === undefined) throw invalid('--no-deps needs --only SERVICE');
       const whole = await openRun(namedStackOf(command, name), opts, command);
-      const run = await withChosenServices(await withStoredData(await withoutPulledBuilds(whole)));
-      const outcome = await carryOut(run);
+      const run = await withChosenServices(await withStoredData(await withImageSources(whole)));
+      const outcome = await (run.promotion ? promote(run, run.promotion) : carryOut(run));
       if (opts.json) printJson(reportOf(run, outcome));
       else printAddresses(run, outcome);
       run.notices.printBroken();
-      return outcome.exitCode;
+      return opts.exitCode && differs(outcome) ? EXIT_DIFFERS : outcome.exitCode;
     } catch (error) {
       if (opts.json) printJson({ Problems: [{ Message: errorText(error) }] });
       throw error;
     }
   });
+}
+
+/** A job that runs in every deployment, or a service that is down, is no difference. An image that would be built is one. */
+function differs({ exitCode, plan, unbuilt = [] }: RunOutcome): boolean {
+  if (exitCode !== EXIT.deployed || plan === undefined) return false;
+  const createsOrRemoves = plan.Services.some(({ Action }) => Action === 'create' || Action === 'remove');
+  return (
+    createsOrRemoves || [Object.keys(plan.Fields), plan.Objects, unbuilt].some(({ length }) => length > 0)
+  );
 }
 
 function printAddresses({ out, opts }: Run, { plan, status }: RunOutcome): void {
@@ -74,9 +86,10 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
     name: previewStackOf(preview),
     preview: await checked.then(() => placeOf(preview, client)),
   };
-  const read = await loadStack({ ...given, ...placed }, (stack, withVolumes) =>
+  const files = await loadStack({ ...given, ...placed }, (stack, withVolumes) =>
     checked.then(() => stackStateOf(stack, withVolumes, client)),
   );
+  const read = opts.imagesFrom === undefined ? files : withoutBuildFindings(files);
   await checked;
   await checkCluster(client, read);
   const modules = watchModules(new StackClient(read.name, client), opts);
@@ -97,14 +110,22 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
   };
 }
 
-async function withoutPulledBuilds(run: Run): Promise<Run> {
+/** A job that only promotes has none of the secrets and arguments of the builds. */
+function withoutBuildFindings(loaded: LoadedStack): LoadedStack {
+  const counts = ({ Key = '' }: { readonly Key?: string }): boolean => !/^build(\.|$)/.test(Key);
+  return { ...loaded, problems: loaded.problems.filter(counts), warnings: loaded.warnings.filter(counts) };
+}
+
+/** Decides which images are built, and which are pulled or taken from another stack. */
+async function withImageSources(run: Run): Promise<Run> {
   const { loaded, opts } = run;
+  if (opts.imagesFrom !== undefined) return await withPromotedImages(run, opts.imagesFrom);
   if (loaded.problems.length > 0) return run;
   const { builds, notices } = await chooseBuilds(loaded, opts, (certain) =>
     trialPlan(run, { ...loaded, builds: certain }),
   );
   run.notices.add(notices.map(loaded.decrypted.hideInProblem));
-  return { ...run, loaded: { ...loaded, builds } };
+  return { ...run, loaded: { ...loaded, builds: opts.pullBases ? builds.map(withPulledBases) : builds } };
 }
 
 async function withStoredData(run: Run): Promise<Run> {
@@ -166,7 +187,7 @@ async function carryOut(run: Run): Promise<RunOutcome> {
   const request = { ...(await requestOf(run)), ...(run.baseline && { Baseline: run.baseline }) };
   const known = [...loaded.problems, ...buildProblems];
   const prefix = known.length > 0 ? '' : await imagePrefixOf(run);
-  const images = new StackImages({ order, prefix, rebuild });
+  const images = new StackImages({ order, prefix, rebuild, buildsElsewhere: opts.buildOn !== undefined });
   const site = known.length === 0 ? await buildSiteOf(run) : undefined;
   if (site) await images.compare(request, new StackClient(stack.name, site.client));
   const plan = await planOf(run, images.planned(request)).catch((error: unknown) => {

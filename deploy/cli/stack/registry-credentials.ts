@@ -55,6 +55,11 @@ export async function credentialsFor(
   return { byImage, warnings };
 }
 
+/** Returns the header in which Docker's API takes a login. */
+export function authHeadersOf(auth: RegistryAuth | undefined): Record<string, string> {
+  return auth ? { 'X-Registry-Auth': Buffer.from(JSON.stringify(auth)).toString('base64url') } : {};
+}
+
 /** Takes the login from DOCKER_AUTH_CONFIG, a credential helper or config.json, in this order. */
 async function loginFor(domain: string, env: NodeJS.ProcessEnv): Promise<RegistryAuth | undefined> {
   const server = domain === DEFAULT_DOMAIN ? HUB_SERVER : domain;

@@ -101,7 +101,11 @@ function stateSentence(
 }
 
 /** Returns the message and the short commit of a deployment, as far as it has them. */
-export function noteOf({ Message, GitCommit }: Pick<DeploymentStatusView, 'Message' | 'GitCommit'>): string {
+export function noteOf({
+  Message,
+  GitCommit,
+  ImagesFrom,
+}: Pick<DeploymentStatusView, 'Message' | 'GitCommit' | 'ImagesFrom'>): string {
   const commit = GitCommit?.replace(/^([0-9a-f]{8})[0-9a-f]+/, '$1');
-  return harmless([commit, Message].filter(Boolean).join(' '));
+  return harmless([commit, ImagesFrom && `from ${ImagesFrom}`, Message].filter(Boolean).join(' '));
 }

@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { NodeStatusView, ProblemView, ServiceStatusView, StatusView } from '#proto/api/observing.ts';
 import { humanAge } from '#proto/text/age.ts';
+import { driftText } from '#proto/text/drift.ts';
 import { troubleshootingLink } from '#proto/text/troubleshooting.ts';
 import { withoutBackupLine } from '#proto/text/volumes.ts';
 import { clientFor } from '../context.ts';
@@ -44,11 +45,11 @@ export function statusCommand(): Command {
 const MARKS = { error: 'ERROR  ', warning: 'WARNING' } as const;
 const INDENT = ' '.repeat(MARKS.error.length + 1);
 /** What fits a screen. */
-const SHOWN = { problems: 8, effects: 4, stacks: 12 };
+const SHOWN = { problems: 8, effects: 4, stacks: 12, changes: 4 };
 
 /** Returns the text of `shoal status`. Its first line is the one that monitors show. */
 export function statusLines(status: StatusView, nowMs: number, isAll: boolean): string[] {
-  const { Problems, Deployments, Nodes, Services, WithoutBackup } = status;
+  const { Problems, Deployments, Nodes, Services, WithoutBackup, Drift = [] } = status;
   const cut = (blocks: readonly string[][], what: keyof typeof SHOWN, indent = ''): string[] => {
     const rest = isAll ? 0 : Math.max(0, blocks.length - SHOWN[what]);
     const more = rest > 0 ? [`${indent}and ${rest} more ${what}: shoal status --all`] : [];
@@ -79,6 +80,11 @@ export function statusLines(status: StatusView, nowMs: number, isAll: boolean): 
     ...cut(
       stackLines(Services).map((line) => [line]),
       'stacks',
+      '  ',
+    ),
+    ...cut(
+      Drift.map((each) => [`Drift:    ${driftText(each)}`]),
+      'changes',
       '  ',
     ),
     ...(WithoutBackup ? [`Data:     ${withoutBackupLine(WithoutBackup)}`] : []),

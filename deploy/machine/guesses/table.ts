@@ -82,10 +82,13 @@ export const GUESSES: ReadonlyMap<string, readonly string[]> = new Map(
 
 /** The commands that only docker's client has. */
 export const OF_DOCKER: readonly string[] = [
-  ...'builder buildx checkpoint commit container image import manifest plugin push rename rmi save search system tag'.split(
+  ...'builder buildx checkpoint commit container import manifest plugin push rename rmi save search system tag'.split(
     ' ',
   ),
   ...['connect', 'disconnect', 'prune'].map((verb) => `network ${verb}`),
+  ...'build history import inspect load ls prune pull push rm save tag'
+    .split(' ')
+    .map((verb) => `image ${verb}`),
   ...['create', 'prune', 'update'].map((verb) => `volume ${verb}`),
   ...['ca', 'unlock', 'unlock-key'].map((verb) => `swarm ${verb}`),
 ];

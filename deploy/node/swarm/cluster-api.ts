@@ -98,6 +98,7 @@ export class ClusterApi {
       api: {
         ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs },
         ...{ loads: manager.loads, requests: manager.requests, history: manager.history },
+        imageChecks: manager.imageChecks,
         control: controlOf(store, random),
         callReceiver: httpCaller(sendHttp),
         removeProjectImages: (removal) => removeProjectImages(removal, { dialer, clock: store.clock }),

@@ -13,6 +13,7 @@ import { startConsensus } from '#manager/consensus/start-consensus.ts';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import { requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
 import { keptImagesInUse } from '#manager/deployments/images/kept.ts';
+import { ImageChecks } from '#manager/deployments/outdated/checks.ts';
 import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { pacingFor } from '#manager/dispatcher/plan/pacing.ts';
 import { type LeaderDutyModules, leadWhenElected } from '#manager/features/duties.ts';
@@ -37,6 +38,7 @@ import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { SendHttp } from '#proto/http/outgoing/send.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { machineAnswers } from '#proto/rpc/machine-answers.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#proto/rpc/types.ts';
@@ -99,6 +101,7 @@ export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
   readonly loads: RunningDispatcher['loads'];
   readonly requests: RunningDispatcher['requests'];
   readonly history: History;
+  readonly imageChecks: ImageChecks;
   readonly machine: StoreMachine;
   readonly ca: CaService;
   readonly identity: IdentitySource;
@@ -148,9 +151,10 @@ export async function startManager(
   const history = stack.use(
     new History(opts.historyDir, { ...modules, nodeId, store, consensus, loads, requests }),
   );
+  const imageChecks = openImageChecks(store, modules);
   stack.use(new ClusterEvents({ store, clock, tell: modules.onEvent }));
   stack.use(observeCluster({ store, consensus, metrics }));
-  stack.use(observeAsLeader({ store, consensus, history, requests, metrics }));
+  stack.use(observeAsLeader({ store, consensus, history, requests, imageChecks, metrics }));
   const ca = new CaService({ ...modules, nodeId, store, consensus });
   const server = stack.use(
     await serveManager(opts, modules, { store, consensus, membership, dispatcher, ca }),
@@ -160,18 +164,33 @@ export async function startManager(
   const answers = (address: string): Promise<boolean> => machineAnswers(address, modules);
   const keepBackedUp = backupDuty({ nodeId, store, consensus, machine, loads }, modules);
   stack.use(
-    leadWhenElected({ store, consensus, membership, dispatcher }, { ...modules, answers, keepBackedUp }),
+    leadWhenElected(
+      { store, consensus, membership, dispatcher },
+      { ...modules, answers, keepBackedUp, imageChecks },
+    ),
   );
   const running = stack.move();
   return {
     use: (resource) => void running.use(resource),
     ...{ nodeId, store, consensus, membership, storage, health, leadWatch },
     logs: new LogBroker({ store, dialer, clock, random }),
-    ...{ loads, requests, history, machine, server, ca },
+    ...{ loads, requests, history, imageChecks, machine, server, ca },
     identity: modules.identity,
     addr: controlAddrOf(opts),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+function openImageChecks(
+  store: ReplicatedStore,
+  { machine: { images }, clock }: ManagerModules,
+): ImageChecks {
+  return new ImageChecks({
+    store,
+    clock,
+    builtTags: (tag, signal) => images.builtTags(tag, signal),
+    currentDigest: (tag, auth, signal) => images.registries.currentDigest(parseReference(tag), auth, signal),
+  });
 }
 
 function backupDuty(

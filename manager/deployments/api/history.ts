@@ -37,7 +37,7 @@ export function stackHistoryRoutes({ reads, writes }: Handlers<DeploymentManager
 
 function deploymentView(entry: HistoryEntry): DeploymentView {
   const { number, createdAtMs, endedAtMs, changed, result, failure, stored } = entry;
-  const { message, gitCommit, restores } = stored?.spec ?? {};
+  const { message, gitCommit, imagesFrom, restores } = stored?.spec ?? {};
   const authors = stored ? [stored.author] : changed.map(({ revision }) => revision.author);
   const removed = stored?.status.changed.filter(({ action }) => action === 'remove') ?? [];
   return {
@@ -54,6 +54,7 @@ function deploymentView(entry: HistoryEntry): DeploymentView {
     ...(failure !== undefined && { Failure: failure }),
     ...(message !== undefined && { Message: message }),
     ...(gitCommit !== undefined && { GitCommit: gitCommit }),
+    ...(imagesFrom !== undefined && { ImagesFrom: imagesFrom }),
     ...(restores !== undefined && { Restores: restores }),
   };
 }

@@ -102,6 +102,7 @@ const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   Observe: ['Observe', givenIntegerField],
   Message: ['Message', textField],
   GitCommit: ['GitCommit', textField],
+  ImagesFrom: ['ImagesFrom', textField],
   Expires: ['Expires', givenCountField],
   Preview: [
     'Preview',
@@ -210,6 +211,7 @@ function settingsOf({
   IgnoreRequests,
   Message,
   GitCommit,
+  ImagesFrom,
 }: Body): StackRequest['settings'] {
   const observeMs = Observe === undefined ? OBSERVE_DEFAULT_MS : Math.ceil(Observe / NS_PER_MS);
   if ((Observe ?? 0) < 0 || observeMs > OBSERVE_HOURS_MAX * 3_600_000)
@@ -218,6 +220,7 @@ function settingsOf({
     );
   const message = bounded('the message', Message, MESSAGE_CHARS_MAX);
   const gitCommit = bounded('the Git commit', GitCommit, ID_CHARS_MAX);
+  const imagesFrom = bounded('ImagesFrom', ImagesFrom, MESSAGE_CHARS_MAX);
   return {
     keepsOthers: KeepOthers,
     replaces: Replace,
@@ -225,6 +228,7 @@ function settingsOf({
     ...(IgnoreRequests && { ignoresRequests: true }),
     ...(message !== undefined && { message }),
     ...(gitCommit !== undefined && { gitCommit }),
+    ...(imagesFrom !== undefined && { imagesFrom }),
   };
 }
 

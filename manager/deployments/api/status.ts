@@ -47,6 +47,7 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     ...(status.endedAtMs !== undefined && { EndedAt: timestamp(status.endedAtMs) }),
     ...(spec.message !== undefined && { Message: spec.message }),
     ...(spec.gitCommit !== undefined && { GitCommit: spec.gitCommit }),
+    ...(spec.imagesFrom !== undefined && { ImagesFrom: spec.imagesFrom }),
     Services: services.map(({ name, step, ready, desired, detail }) => ({
       Name: name,
       Step: step,

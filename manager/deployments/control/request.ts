@@ -46,7 +46,7 @@ export interface StackRequest extends SpecsRequest {
   readonly project?: string;
   readonly settings: Pick<
     DeploymentSpec,
-    'keepsOthers' | 'replaces' | 'observeMs' | 'ignoresRequests' | 'message' | 'gitCommit'
+    'keepsOthers' | 'replaces' | 'observeMs' | 'ignoresRequests' | 'message' | 'gitCommit' | 'imagesFrom'
   >;
   readonly warnings: readonly StackWarning[];
 }

@@ -2,6 +2,7 @@ import type { BuiltService } from '#proto/api/stacks.ts';
 import { SOURCES_LABEL } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { BASES_LABEL } from '#proto/types/build-bases.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { inTime, type PinModules, RESOLVE_MS_MAX } from '../../control/image-pin.ts';
@@ -33,7 +34,9 @@ export class BuiltImages {
 
   /** Returns the services of the stack that have the label, by name. */
   async services({ view, stack, caller, signal }: Asking): Promise<Record<string, BuiltService>> {
-    const labelled = servicesOfStack(view, stack).filter(({ spec }) => spec.labels?.[SOURCES_LABEL]);
+    const labelled = servicesOfStack(view, stack).filter(
+      ({ spec }) => spec.labels?.[SOURCES_LABEL] || spec.labels?.[BASES_LABEL],
+    );
     const images = [...new Set(labelled.flatMap(builtImagesOf))];
     const found = await Promise.all(images.map((image) => this.#isStored(image, signal)));
     const stored = new Set(images.filter((_, at) => found[at]));
@@ -102,6 +105,7 @@ function builtService(service: Service, stored: ReadonlySet<string>, { rights }:
   const mounts = (task.container.mounts ?? []).filter(({ type }) => type === 'image');
   return {
     Sources: labels?.[SOURCES_LABEL] ?? '',
+    ...(labels?.[BASES_LABEL] !== undefined && { Bases: labels[BASES_LABEL] }),
     Image: task.container.image,
     Mounts: Object.fromEntries(mounts.map(({ target, source = '' }) => [target, source])),
     Stored: builtImagesOf(service).filter((image) => stored.has(image)),

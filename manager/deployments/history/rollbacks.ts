@@ -150,6 +150,7 @@ function restoringSpec(
     inactive,
     observeMs = OBSERVE_DEFAULT_MS,
     gitCommit,
+    imagesFrom,
     isConfined,
   } = (stored && wholeSpecOf(view, stored, specs)) ?? {};
   const ids = [...secrets, ...configs, ...specs.flatMap(({ task }) => secretAndConfigIdsOf(task))];
@@ -171,6 +172,7 @@ function restoringSpec(
     observeMs,
     restores: number,
     ...(gitCommit !== undefined && { gitCommit }),
+    ...(imagesFrom !== undefined && { imagesFrom }),
     ...(isConfined && { isConfined }),
   };
 }

@@ -9,7 +9,9 @@ import { planAlerts } from './plan/changes.ts';
 import type { Sightings } from './plan/sightings.ts';
 import { inheritedSightings, sightingsAfter } from './plan/sightings.ts';
 
-export type AlertModules = Omit<SenderModules, 'write'> & Pick<JudgeModules, 'requests'> & DutyModules;
+export type AlertModules = Omit<SenderModules, 'write'> &
+  Pick<JudgeModules, 'requests' | 'imageChecks'> &
+  DutyModules;
 
 type Modules = AlertModules & Pick<SenderModules, 'write'>;
 
@@ -76,7 +78,9 @@ async function keepSenders(modules: Modules, signal: AbortSignal): Promise<void>
   await Promise.all([...senders.values()].map((sender) => sender[Symbol.asyncDispose]()));
 }
 
-interface JudgeModules extends Pick<SenderModules, 'write'>, Pick<ProblemContext, 'requests'> {
+interface JudgeModules
+  extends Pick<SenderModules, 'write'>,
+    Pick<ProblemContext, 'requests' | 'imageChecks'> {
   readonly store: Pick<Store, 'view'>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
 }
@@ -100,9 +104,9 @@ class Judge {
 
   /** Looks for problems once, and writes the alerts that change. */
   async check(): Promise<void> {
-    const { store, write, requests, clock } = this.#modules;
+    const { store, write, requests, imageChecks, clock } = this.#modules;
     const [view, nowMs, atMs] = [store.view(), Math.floor(clock.wallMs()), clock.monotonicMs()];
-    const problems = await findProblemsInSlices({ view, nowMs, requests }, clock);
+    const problems = await findProblemsInSlices({ view, nowMs, requests, imageChecks }, clock);
     const elapsedMs = Math.min(atMs - this.#checkedAtMs, ELAPSED_MS_MAX);
     this.#checkedAtMs = atMs;
     this.#leadingMs += elapsedMs;

@@ -11,7 +11,7 @@ import { nodeLoadSeries, nodeSeries } from './nodes.ts';
 import type { Series } from './series.ts';
 import { serviceLoadSeries, serviceSeries } from './services.ts';
 
-export interface LeaderMetricsModules extends Pick<ProblemContext, 'requests'> {
+export interface LeaderMetricsModules extends Pick<ProblemContext, 'requests' | 'imageChecks'> {
   readonly store: Pick<Store, 'view'> & { readonly clock: Pick<Clock, 'wallMs'> };
   readonly consensus: Pick<Consensus, 'leadership'>;
   readonly history: Pick<History, 'current'>;
@@ -29,6 +29,7 @@ export function observeAsLeader({
   consensus,
   history,
   requests,
+  imageChecks,
   metrics,
 }: LeaderMetricsModules): Disposable {
   const all = [serviceSeries, serviceLoadSeries, nodeSeries, nodeLoadSeries, backupSeries, problemSeries].map(
@@ -44,7 +45,7 @@ export function observeAsLeader({
       reset();
       if (!consensus.leadership().leading) return;
       const view = store.view();
-      const problems = findProblems({ view, nowMs: store.clock.wallMs(), requests });
+      const problems = findProblems({ view, nowMs: store.clock.wallMs(), requests, imageChecks });
       const facts = { view, problems, load: history.current() };
       for (const series of all) series.fill(facts);
     }),

@@ -4,19 +4,23 @@ import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import type { Handlers } from '../../api/handlers.ts';
-import type { ClusterApiModules } from '../../api/manager.ts';
+import type { ClusterApiModules, ManagerApiModules } from '../../api/manager.ts';
 import { findProblemsInSlices } from './in-slices.ts';
+import type { ProblemContext } from './problems/context.ts';
 import { statusView } from './view.ts';
 
 /** Returns the route of the cluster's status. It runs on the leader, because only the leader knows the requests. */
 export function statusRoutes(
-  { reads, writes }: Handlers,
+  { reads, writes }: Handlers<ManagerApiModules & Pick<ProblemContext, 'imageChecks'>>,
   { clock }: Pick<ClusterApiModules, 'clock'>,
 ): Route[] {
-  const onLeader = writes(async ({ store, requests }) => {
+  const onLeader = writes(async ({ store, requests, imageChecks }) => {
     const view = store.view();
     return json(
-      statusView(view, await findProblemsInSlices({ view, nowMs: clock.wallMs(), requests }, clock)),
+      statusView(
+        view,
+        await findProblemsInSlices({ view, nowMs: clock.wallMs(), requests, imageChecks }, clock),
+      ),
     );
   });
   const withoutLeader = (request: ApiRequest, error: unknown) => {

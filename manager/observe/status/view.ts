@@ -11,6 +11,7 @@ import type { Node, Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
 import { timestamp } from '../../api/convert/time.ts';
+import { allDriftOf } from '../../deployments/history/drift.ts';
 import { healthOf } from '../../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../../orchestrator/explain/task-counts.ts';
 import { drainStateOf } from '../../orchestrator/nodes/drain.ts';
@@ -27,8 +28,10 @@ export function statusView(view: StoreView, problems: readonly Problem[]): Statu
     ...[...view.volumes.all()].filter((volume) => lacksBackup(view, volume)).map(({ id }) => `volume ${id}`),
     ...unsavedHostFolders(services),
   ];
+  const Drift = allDriftOf(view);
   return {
     ...(WithoutBackup.length > 0 && { WithoutBackup }),
+    ...(Drift.length > 0 && { Drift }),
     Level: problems[0]?.level ?? 'ok',
     Problems: (byCause.get(undefined) ?? []).map((each) => problemView(each, byCause.get(each.key))),
     Deployments: [...view.deployments.unfinished.all()].map(deploymentView),

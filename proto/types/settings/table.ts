@@ -313,6 +313,12 @@ export const SWARM_SETTINGS = {
     type: types.plainText('a duration, or none'),
     help: 'Left by an interrupted upgrade that held failovers back: the former value of `shoal.volume.on-node-loss.after`. `shoal status` names the command that restores it.',
   },
+  imageCheck: {
+    label: 'shoal.image-check',
+    type: types.oneOf('daily', 'off'),
+    fallback: 'off',
+    help: '`daily`: the leader asks registries once a day whether tags have moved. `shoal status` and alerts then report outdated images.',
+  },
   workerImages: {
     label: 'shoal.worker-images',
     type: types.oneOf('warn', 'refuse'),

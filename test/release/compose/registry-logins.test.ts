@@ -1,72 +1,7 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { copyFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import test from 'ava';
-import { namespaceOf, runCommand } from '#deploy/local/lan.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { inNode, push, REGISTRY, setPassword, startRegistries } from '#test/support/e2e/node-registries.ts';
 import { waitFor } from '#test/support/wait-for.ts';
-import { bcrypt } from '../../integration/agent/core/registry/registry-process.ts';
-
-const REGISTRY = '127.0.0.1:5077';
-
-function inNode(cluster: E2eCluster, node: string): [string, ...string[]] {
-  return ['nsenter', `--net=/run/netns/${namespaceOf(cluster.name, node)}`];
-}
-
-/** Serves one storage on the loopback address of each node. */
-async function startRegistries(
-  { folder }: E2eCluster,
-  entries: readonly [string, ...string[]][],
-): Promise<AsyncDisposable> {
-  await using stack = new AsyncDisposableStack();
-  const config = join(folder, 'registry.yml');
-  const storage = { filesystem: { rootdirectory: join(folder, 'registry') } };
-  const auth = { htpasswd: { realm: 'test', path: join(folder, 'users') } };
-  writeFileSync(config, JSON.stringify({ version: '0.1', storage, auth, http: { addr: REGISTRY } }));
-  for (const [program, ...args] of entries) {
-    const child = spawn(
-      program,
-      [...args, 'setpriv', '--pdeathsig', 'KILL', 'docker-registry', 'serve', config],
-      { stdio: 'ignore' },
-    );
-    const ended = once(child, 'exit');
-    stack.defer(async () => {
-      child.kill('SIGKILL');
-      await ended;
-    });
-    await waitFor('the registry answers', () =>
-      runCommand([program, ...args, 'curl', '-sS', `http://${REGISTRY}/v2/`]),
-    );
-  }
-  return stack.move();
-}
-
-function setPassword({ folder }: E2eCluster, password: string): void {
-  writeFileSync(join(folder, 'users'), `ci:${bcrypt(password)}\n`);
-}
-
-async function push(cluster: E2eCluster, tag: string): Promise<void> {
-  const { folder } = cluster;
-  copyFileSync('/bin/busybox', join(folder, 'busybox'));
-  writeFileSync(join(folder, 'version'), tag);
-  const archive = join(folder, `${tag}.tar`);
-  await runCommand(['tar', '-C', folder, '-cf', archive, 'busybox', 'version']);
-  const copy = [
-    'skopeo',
-    '--insecure-policy',
-    'copy',
-    '-q',
-    '--dest-tls-verify=false',
-    '--dest-creds=ci:first',
-  ];
-  await runCommand([
-    ...inNode(cluster, 'm1'),
-    ...copy,
-    `tarball:${archive}`,
-    `docker://${REGISTRY}/app:${tag}`,
-  ]);
-}
 
 async function hasImage(cluster: E2eCluster, node: string): Promise<boolean> {
   return (await cluster.lines(node, 'images', '-aq')).length > 0;

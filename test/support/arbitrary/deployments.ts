@@ -35,6 +35,7 @@ const spec = object<types.DeploymentSpec>(
     startedAtMs: count,
     message: text,
     gitCommit: text,
+    imagesFrom: text,
     isConfined: fc.boolean(),
   },
 );

@@ -11,6 +11,7 @@ import { buildFor } from './run-builds.ts';
 
 export interface PullOpts {
   readonly pull?: 'always' | 'missing' | 'never' | 'policy';
+  readonly pullBases?: boolean;
   readonly rebuild?: readonly string[];
   readonly preview?: string;
 }
@@ -66,6 +67,11 @@ export async function chooseBuilds(
     builds: builds.filter((build) => !pulled.includes(build)),
     notices: optional.map((build) => choiceNote(build, pulled.includes(build))),
   };
+}
+
+/** Applies `--pull-bases`. */
+export function withPulledBases(build: StackBuild): StackBuild {
+  return { ...build, build: { ...build.build, pull: true } };
 }
 
 function choiceNote({ service, image }: StackBuild, isPulled: boolean): StackWarning {

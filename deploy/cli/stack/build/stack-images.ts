@@ -1,5 +1,6 @@
 import type { DeploymentRequest, NamedJson, StackJson, StackPlanView } from '#proto/api/stacks.ts';
 import { SOURCES_LABEL } from '#proto/api/stacks.ts';
+import { BASES_LABEL, formatBases } from '#proto/types/build-bases.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { StackClient } from '../stack-client.ts';
 import type { BuildOrder } from './build-order.ts';
@@ -22,6 +23,8 @@ export interface StackImagesOpts {
   readonly prefix: string;
   /** The short names of the services that are built anew, without the cache. */
   readonly rebuild: readonly string[];
+  /** The user's Docker builds. Unless it pulls, its bases may be older than those of the cluster. */
+  readonly buildsElsewhere?: boolean;
 }
 
 interface BuildConsumer extends Consumer {
@@ -90,11 +93,11 @@ export class StackImages {
       (each) => !this.#kept.has(each.Name) && buildFor(each, this.#builds),
     );
     const { Services } = withPlannedImages(request, this.#builds, this.#opts.prefix);
-    const labelled = Services.map((service) => this.#withLabel(service, this.#presentLabel(service.Name)));
+    const labelled = Services.map((service) => withLabels(service, this.#presentLabels(service.Name)));
     return {
       ...request,
       Services: labelled.map(this.#withKeptImages),
-      Unbuilt: open.map(({ Name }) => Name),
+      Unbuilt: [...(request.Unbuilt ?? []), ...open.map(({ Name }) => Name)],
     };
   }
 
@@ -102,10 +105,10 @@ export class StackImages {
   built(request: DeploymentRequest, images: ReadonlyMap<string, string>): DeploymentRequest {
     const read = sourcesReader(this.#opts.order);
     const Services = withBuiltImages(request, this.#builds, images).Services.map((service) => {
-      const label = this.#kept.has(service.Name)
-        ? this.#presentLabel(service.Name)
-        : this.#newLabel(service, read);
-      return this.#withKeptImages(this.#withLabel(service, label));
+      const labels = this.#kept.has(service.Name)
+        ? this.#presentLabels(service.Name)
+        : this.#newLabels(service, read);
+      return this.#withKeptImages(withLabels(service, labels));
     });
     return { ...request, Services };
   }
@@ -129,23 +132,26 @@ export class StackImages {
     return { name: service.Name, runsBuild: own !== undefined, targets, recipes, ...sources };
   }
 
-  /** Returns undefined if files have changed since `compare`: the build may have read either version. */
-  #newLabel(service: NamedJson, read: SourcesReader): string | undefined {
+  /** The sources are unknown if files have changed since `compare`: the build may have read either version. */
+  #newLabels(service: NamedJson, read: SourcesReader): BuildLabels {
     const consumer = this.#consumers.find(({ name }) => name === service.Name);
-    if (!consumer?.recipes.every((recipe) => read(recipe)?.hash === this.#read(recipe)?.hash))
-      return undefined;
-    return this.#comparison.labelOf(consumer, { Image: imageOf(service), Mounts: imageMountsOf(service) });
+    if (consumer === undefined) return {};
+    const [Image, Mounts] = [imageOf(service), imageMountsOf(service)];
+    const isSame = consumer.recipes.every((recipe) => read(recipe)?.hash === this.#read(recipe)?.hash);
+    const Sources = isSame ? this.#comparison.labelOf(consumer, { Image, Mounts }) : undefined;
+    const knowsBases =
+      Sources && (!this.#opts.buildsElsewhere || consumer.sources?.bases.every(({ Pull }) => Pull));
+    const bases = knowsBases ? this.#comparison.basesOf(consumer) : null;
+    const built = [
+      ...(consumer.runsBuild ? [Image] : []),
+      ...consumer.targets.map((target) => Mounts[target] ?? ''),
+    ];
+    return { Sources, Bases: formatBases(new Map(built.map((image) => [image.replace(/^.*@/, ''), bases]))) };
   }
 
-  #presentLabel(name: string): string | undefined {
+  #presentLabels(name: string): BuildLabels {
     const isBuilt = this.#consumers.some((consumer) => consumer.name === name);
-    return isBuilt ? this.#comparison.present.get(name)?.Sources : undefined;
-  }
-
-  #withLabel(service: NamedJson, label: string | undefined): NamedJson {
-    return label === undefined
-      ? service
-      : { ...service, Labels: { ...service.Labels, [SOURCES_LABEL]: label } };
+    return (isBuilt && this.#comparison.present.get(name)) || {};
   }
 
   readonly #withKeptImages = (service: NamedJson): NamedJson => {
@@ -169,6 +175,16 @@ export class StackImages {
     for (const recipe of reached) for (const next of this.#opts.order.get(recipe) ?? []) reached.add(next);
     return reached;
   }
+}
+
+interface BuildLabels {
+  readonly Sources?: string | undefined;
+  readonly Bases?: string;
+}
+
+function withLabels(service: NamedJson, { Sources, Bases }: BuildLabels): NamedJson {
+  const labels = { ...(Sources && { [SOURCES_LABEL]: Sources }), ...(Bases && { [BASES_LABEL]: Bases }) };
+  return Sources || Bases ? { ...service, Labels: { ...service.Labels, ...labels } } : service;
 }
 
 type SourcesReader = ReturnType<typeof sourcesReader>;

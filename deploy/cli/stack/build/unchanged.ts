@@ -1,4 +1,5 @@
 import type { BaseJson, BuildsRequest, BuiltService } from '#proto/api/stacks.ts';
+import { parseImageName, pinnedName } from '#proto/types/image-name.ts';
 import { credentialsFor } from '../registry-credentials.ts';
 import type { StackClient } from '../stack-client.ts';
 import { hashOf, type Sources } from './sources.ts';
@@ -25,6 +26,8 @@ export interface Comparison {
   readonly unchanged: ReadonlySet<string>;
   /** Returns the label for images that are built now; undefined if their sources are not known. */
   labelOf(consumer: Consumer, images: ServiceImages): string | undefined;
+  /** Returns the tags that a build reads now, as `NAME:TAG@DIGEST`. Call it only if `labelOf` knows the sources. */
+  basesOf(consumer: Consumer): string[];
 }
 
 /** Digests by `keyOf`; undefined if the manager could not tell what a build would get from the image. */
@@ -34,6 +37,7 @@ export const NOT_COMPARED: Comparison = {
   present: new Map(),
   unchanged: new Set(),
   labelOf: () => undefined,
+  basesOf: () => [],
 };
 
 export async function compareSources(
@@ -57,7 +61,17 @@ export async function compareSources(
     const bases = basesPart(consumer.sources, digests);
     return bases && `${filesPart(consumer, images)}-${bases}`;
   };
-  return { present, unchanged: new Set(unchanged.map(({ name }) => name)), labelOf };
+  const names = new Set(unchanged.map(({ name }) => name));
+  return { present, unchanged: names, labelOf, basesOf: ({ sources }) => pinnedBases(sources, digests) };
+}
+
+/** A base that the Dockerfile names by its digest cannot move. */
+function pinnedBases(sources: Sources | undefined, digests: Digests): string[] {
+  const pinned = (sources?.bases ?? []).flatMap((base) => {
+    const [name, digest] = [parseImageName(base.Image), digests.get(keyOf(base))];
+    return name && digest && name.digest === undefined ? pinnedName(name, digest) : [];
+  });
+  return [...new Set(pinned)];
 }
 
 function isStored({ runsBuild, targets }: Consumer, { Image, Mounts, Stored }: BuiltService): boolean {

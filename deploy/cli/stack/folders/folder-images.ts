@@ -68,6 +68,12 @@ export function folderImagesOf({ Services }: StackJson): string[] {
   ).flatMap(imagesIn);
 }
 
+/** Returns the images that a service mounts, and those with the project's files for its volumes, by their targets. */
+export function filesByTargetOf(service: ServiceJson): Record<string, string | undefined> {
+  const mounts = service.TaskTemplate?.ContainerSpec?.Mounts ?? [];
+  return Object.fromEntries(mounts.map((mount) => [mount.Target, imagesIn(mount)[0]]));
+}
+
 function imagesIn({ Type, Source, VolumeOptions }: MountJson): string[] {
   return Type === 'image'
     ? [Source ?? '']

@@ -1,5 +1,7 @@
 import { h } from 'preact';
+import type { DriftView } from '#proto/api/releases.ts';
 import type { StackView } from '#proto/api/stacks.ts';
+import { driftText } from '#proto/text/drift.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
@@ -46,6 +48,7 @@ export function Stack({ name, query }: ViewProps): Content {
     Page,
     page,
     listed && lifeNotice(listed),
+    driftNotice(status?.Drift?.filter(({ Stack }) => Stack === name) ?? []),
     loaded(history, (deployments) => sections(tab, { stack: name, project, deployments })),
   );
 }
@@ -59,6 +62,12 @@ function lifeNotice({ Preview, ExpiresAt }: StackView): Content {
     ExpiresAt &&
     html`Unless it is deployed again, it is removed with its data ${h(Time, { at: ExpiresAt })}.`;
   return (preview || expiry) && h(Notice, { tone: 'neutral' }, preview, expiry);
+}
+
+function driftNotice(drift: readonly DriftView[]): Content {
+  const lines = drift.map((each) => html`<p key=${each.Service}>${driftText(each)}.</p>`);
+  const advice = html`<p>The next deployment undoes that, unless the Compose file has the same change.</p>`;
+  return drift.length > 0 && h(Notice, { tone: 'warning' }, lines, advice);
 }
 
 function sections(wanted: string, props: StackProps): Content {

@@ -4,6 +4,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ProblemSubject } from '#proto/types/problem.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
+import type { TagVerdicts } from '../../../deployments/history/tag-verdicts.ts';
 import type { RouteRequests } from '../../../orchestrator/controller.ts';
 import { stackOf } from '../../../orchestrator/stacks.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -14,6 +15,8 @@ export interface ProblemContext {
   readonly nowMs: number;
   /** The recent requests, which only the leader knows. */
   readonly requests?: Pick<RouteRequests, 'recentOf'> | undefined;
+  /** Which tags have moved; only the leader knows that, too. */
+  readonly imageChecks?: TagVerdicts | undefined;
 }
 
 export interface CountedContext extends Omit<ProblemContext, 'requests'> {

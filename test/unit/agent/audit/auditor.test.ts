@@ -155,7 +155,7 @@ test('routes: only those that change nothing go without a record, whatever the q
   const always = [
     ...['POST /auth', 'POST /containers/{id}/resize', 'POST /containers/{id}/wait', 'POST /exec/{id}/resize'],
     ...['POST /grpc', 'POST /session', 'POST /shoal/builders/{id}/connect'],
-    ...['POST /shoal/plan', 'POST /shoal/stacks/{name}/plan'],
+    ...['POST /shoal/images/check', 'POST /shoal/plan', 'POST /shoal/stacks/{name}/plan'],
   ];
   t.deepEqual(unrecorded(''), always);
   t.deepEqual(

@@ -3,6 +3,7 @@ import type { ClusterApiModules, NoManager } from '#manager/api/manager.ts';
 import { clusterNetworkProvider } from '#manager/api/networks.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
 import type { ImageResolver } from '#manager/control/image-pin.ts';
+import { ImageChecks } from '#manager/deployments/outdated/checks.ts';
 import { openControl, type WholeControl } from '#manager/features/control.ts';
 import type { WholeManager } from '#manager/features/routes.ts';
 import { leaderRoutes } from '#manager/features/routes.ts';
@@ -111,6 +112,12 @@ export class ApiLab implements AsyncDisposable {
       throw new Error('no other node in this test');
     };
     this.manager = {
+      imageChecks: new ImageChecks({
+        store: { view: () => this.manager.store.view() },
+        clock,
+        builtTags: () => Promise.resolve([]),
+        currentDigest: () => Promise.reject(new Error('the lab has no registry')),
+      }),
       nodeId: SELF,
       store,
       consensus,
