@@ -109,6 +109,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'agent/session': { packages: X509 },
   'agent/session/assigned.ts': pure(),
   'agent/volumes/plan': pure('agent/volumes', 'agent/core/files'),
+  'agent/volumes/database/source/plan': pure('agent/volumes/database/source'),
   'agent/ingress/plan': pure(),
   'agent/core/linux': { sees: VALUES, packages: ['koffi'] },
   'agent/core/cdi': { packages: ['ajv', 'yaml'] },

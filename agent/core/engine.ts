@@ -25,6 +25,14 @@ export interface MemoryFile {
   readonly servesUser?: boolean;
 }
 
+/** A folder in the node's memory. The container reads it, and the daemon may change its files at any time. */
+export interface NodeFolder {
+  /** Absolute path in the container. */
+  readonly destination: string;
+  /** Writes the first files, before the container has a process. */
+  readonly fill: (folder: string) => void;
+}
+
 /** What a container has only while it runs, and only in memory. No inspection shows it. */
 export interface MemoryInputs {
   readonly files?: readonly MemoryFile[];
@@ -32,6 +40,7 @@ export interface MemoryInputs {
   readonly variables?: readonly string[];
   /** Creates the API socket of a task in an empty folder of the machine, before the container has a process. */
   readonly serveSocket?: (folder: string) => Promise<void>;
+  readonly folder?: NodeFolder | undefined;
   /** Called when the container has its network, and no process yet. If it returns a function, packets pass only that many ms. */
   readonly lease?: () => (() => number) | undefined;
   /** If the container has a network of its own, it refuses connections from outside until `acceptConnections`. */

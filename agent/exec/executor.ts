@@ -11,6 +11,7 @@ import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { NodeDescription, Revision, TaskStatus } from '#proto/types/objects.ts';
 import type { Reach } from '#proto/types/reach.ts';
 import type { TaskFault } from '#proto/types/states.ts';
+import type { NodeFolder } from '../core/engine.ts';
 
 /** Everything needed to run a task. */
 export interface TaskContext {
@@ -80,6 +81,8 @@ export interface TaskController {
   setPredecessor?(predecessor: AssignedTask['predecessor']): void;
   /** Makes the task refuse connections from its start on. */
   startClosed?(): void;
+  /** Gives the task this folder at its start. */
+  startWith?(folder: NodeFolder): void;
   /** Replaces the rules of `start` and `wait`, also during these calls. */
   setLifecycle?(lifecycle: AssignedTask['lifecycle']): void;
   /** Absent without the label `shoal.traffic.check`. */

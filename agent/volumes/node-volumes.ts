@@ -8,6 +8,7 @@ import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assign
 import { isWitness } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import { readableData } from './access.ts';
+import type { LogSources } from './database/source/log-sources.ts';
 import type { VolumeContainer } from './disk.ts';
 import { type Objection, objectionTo } from './plan/admission.ts';
 import { claimsOf } from './plan/claims.ts';
@@ -18,7 +19,10 @@ import { type KeeperModules, VolumeKeeper } from './volume-keeper.ts';
 
 export interface NodeVolumesModules
   extends Omit<KeeperModules, 'assigned' | 'onProgress' | 'onReconciled'>,
-    Pick<ReporterModules, 'send' | 'random'> {}
+    Pick<ReporterModules, 'send' | 'random'> {
+  /** Absent where no task has a process. */
+  readonly sources?: Pick<LogSources, 'assign' | 'report'>;
+}
 
 /** The request of another node to read a volume. */
 export interface SourceRequest {
@@ -75,6 +79,7 @@ export class NodeVolumes implements AsyncDisposable {
   assign(assigned: NodeAssignments): void {
     const before = this.#assigned;
     this.#assigned = assigned;
+    this.#modules.sources?.assign(assigned);
     if (before?.volumes !== assigned.volumes) {
       this.#claim(assigned);
       const known = before === undefined ? this.#modules.disk.names() : before.volumes.keys();
@@ -134,6 +139,12 @@ export class NodeVolumes implements AsyncDisposable {
       'FORBIDDEN',
       `volume ${request.volume}: the source knows of no copy to node ${request.peer} in the step ${request.step}: check that it reaches a manager`,
     );
+  }
+
+  /** Tells waiters and managers of a change that the folders do not show. */
+  announce(): void {
+    this.changes.notify();
+    void this.#reporter.now();
   }
 
   /** Resolves when the managers know that a user has removed the volume, or after a few seconds. */
@@ -197,8 +208,12 @@ export class NodeVolumes implements AsyncDisposable {
     const isMeasured = isAssigned && folder !== undefined && folder.content !== 'missing';
     this.#sizes.track(name, isMeasured ? JSON.stringify(folder.stamp ?? {}) : undefined);
     if (!isAssigned && keeper.isIdle) this.#keepers.delete(name);
-    this.changes.notify();
-    void this.#reporter.now();
+    this.announce();
+  }
+
+  #reportOf(name: string, keeper: VolumeKeeper): ReportedVolume | undefined {
+    const [report, logSource] = [keeper.report(this.#sizes.of(name)), this.#modules.sources?.report(name)];
+    return report && logSource ? { ...report, logSource } : report;
   }
 
   /** Returns undefined until every name has been read: the managers take a name that a report leaves out as gone. */
@@ -206,7 +221,7 @@ export class NodeVolumes implements AsyncDisposable {
     const [assigned, keepers] = [this.#assigned?.volumes, [...this.#keepers]];
     if (assigned === undefined || this.#isStopped || keepers.some(([, { local }]) => local === undefined))
       return undefined;
-    const all = keepers.flatMap(([name, keeper]) => keeper.report(this.#sizes.of(name)) ?? []);
+    const all = keepers.flatMap(([name, keeper]) => this.#reportOf(name, keeper) ?? []);
     if (all.length <= LIMITS.volumesPerNodeMax) return all;
     const rank = ({ name, folder }: ReportedVolume): number =>
       assigned.get(name)?.users.length || folder?.stamp || assigned.get(name)?.operation ? 0 : 1;

@@ -3,9 +3,10 @@ import type { TaskId } from '#proto/types/ids.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import { isBoundTo, namedMountsOf, overlapsOn } from '#proto/types/volumes/rules.ts';
+import { isBoundTo, type NamedMount, namedMountsOf, overlapsOn } from '#proto/types/volumes/rules.ts';
 import type { TaskContext, TaskController } from '../exec/executor.ts';
 import type { Loads } from '../volumes/backup/loads.ts';
+import type { LogSources } from '../volumes/database/source/log-sources.ts';
 import type { NodeVolumes } from '../volumes/node-volumes.ts';
 import type { Objection } from '../volumes/plan/admission.ts';
 import { loadObjectionTo } from '../volumes/plan/admission.ts';
@@ -14,6 +15,7 @@ export interface VolumeGateModules {
   readonly volumes: Pick<NodeVolumes, 'assigned' | 'changes' | 'objection' | 'containers'>;
   /** Absent where no task has a process. */
   readonly loads?: Pick<Loads, 'comesSecond' | 'beforeStart' | 'afterStart'>;
+  readonly sources?: Pick<LogSources, 'objection' | 'beforeStart'>;
 }
 
 /** A task of this node that mounts named volumes. */
@@ -22,6 +24,7 @@ interface Guarded {
   readonly controller: TaskController;
   /** Whether the task may write, by the volume's name. */
   readonly writes: ReadonlyMap<string, boolean>;
+  readonly mounts: readonly NamedMount[];
   /** It has passed the gate, and its process may begin at any moment. */
   isStarting: boolean;
 }
@@ -35,9 +38,11 @@ const CHECK_EVERY_MS = 2_000;
 export class VolumeGate {
   readonly #volumes: VolumeGateModules['volumes'];
   readonly #loads: VolumeGateModules['loads'];
+  readonly #sources: VolumeGateModules['sources'];
   readonly #tasks = new Map<TaskId, Guarded>();
 
-  constructor({ volumes, loads }: VolumeGateModules) {
+  constructor({ volumes, loads, sources }: VolumeGateModules) {
+    this.#sources = sources;
     this.#loads = loads;
     this.#volumes = volumes;
   }
@@ -45,10 +50,10 @@ export class VolumeGate {
   /** Returns the controller with the gate in front of `prepare` and `start`. */
   guard({ task, revision }: TaskContext, controller: TaskController): TaskController {
     const writes = new Map<string, boolean>();
-    for (const { source, readOnly } of namedMountsOf(revision, task.slot))
-      writes.set(source, writes.get(source) === true || !readOnly);
+    const mounts = namedMountsOf(revision, task.slot);
+    for (const { source, readOnly } of mounts) writes.set(source, writes.get(source) === true || !readOnly);
     if (writes.size === 0) return controller;
-    const guarded = { task, controller, writes, isStarting: false };
+    const guarded = { task, controller, writes, mounts, isStarting: false };
     this.#tasks.set(task.id, guarded);
     const notify = (): void => this.#volumes.changes.notify();
     return {
@@ -93,10 +98,10 @@ export class VolumeGate {
       const objection =
         (await this.#dataObjection(guarded)) ??
         this.#loadObjection(guarded) ??
-        this.#writerObjection(guarded);
+        this.#writerObjection(guarded) ??
+        this.#sources?.objection(this.#bound(guarded), guarded.task);
       guarded.isStarting = objection === undefined;
-      if (guarded.isStarting && (await this.#loads?.beforeStart(this.#bound(guarded), guarded.task.id)))
-        guarded.controller.startClosed?.();
+      if (guarded.isStarting) await this.#beforeStart(guarded);
       return objection;
     };
     try {
@@ -108,6 +113,13 @@ export class VolumeGate {
     } finally {
       guarded.isStarting = false;
     }
+  }
+
+  async #beforeStart(guarded: Guarded): Promise<void> {
+    const { task, controller, mounts } = guarded;
+    if (await this.#loads?.beforeStart(this.#bound(guarded), task.id)) controller.startClosed?.();
+    const folder = await this.#sources?.beforeStart(this.#bound(guarded), task, mounts);
+    if (folder) controller.startWith?.(folder);
   }
 
   async #completeStart(guarded: Guarded, signal: AbortSignal): Promise<void> {

@@ -42,6 +42,7 @@ import { emitContainer } from './container-events.ts';
 import { fenceContainer } from './fencing.ts';
 import { servingUser, writeMemoryFiles, writeVariables, writeWritableFiles } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
+import { maybeAddNodeFolder } from './node-folder.ts';
 import { reachRequestOf } from './reach.ts';
 import { type ContainerSpec, type MountPoint, timestamp, ZERO_TIME } from './record.ts';
 
@@ -139,7 +140,11 @@ export class Starter implements AsyncDisposable {
     const leftMs = inputs.lease?.();
     if (leftMs) await fenceContainer(spec, sandbox?.netnsPath, leftMs, this.#core);
     if (inputs.isClosed && sandbox?.netnsPath) await refuseConnections(sandbox.netnsPath, this.#core);
-    const mounts = [...this.#writeFiles(spec, files), ...socket];
+    const mounts = [
+      ...this.#writeFiles(spec, files),
+      ...socket,
+      ...maybeAddNodeFolder(bundle, inputs.folder),
+    ];
     writeVariables(bundle, variables);
     await this.#bundles.write(spec, { sandbox, sources, mounts, variables });
     const supervised = await this.#create(spec);

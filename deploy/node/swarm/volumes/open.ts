@@ -11,6 +11,8 @@ import { loadMarksOn } from '#agent/volumes/backup/load-marks.ts';
 import { Loads } from '#agent/volumes/backup/loads.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import { restoreRunner, withAsides } from '#agent/volumes/backup/restore.ts';
+import { engineSources } from '#agent/volumes/database/source/engine-sources.ts';
+import { LogSources } from '#agent/volumes/database/source/log-sources.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import type { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
@@ -94,9 +96,13 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   };
   stack.use(offerRepositories(modules));
   stack.use(shareConnections(modules));
+  const onChange = (): void => volumes.announce();
+  const sources = stack.use(
+    new LogSources({ ...engineSources(machine.engine, disk), disk, onChange, clock, random, log }),
+  );
   const volumes: NodeVolumes = stack.use(
     new NodeVolumes({
-      ...{ disk, runners, clock, random, log },
+      ...{ disk, runners, sources, clock, random, log },
       containers: machine.engine.containers,
       send: async (reported, signal) => {
         const report = { volumes: reported.map((each) => reportedVolume.toWire(each)) };
@@ -108,7 +114,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
       stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
     }),
   );
-  const gate = new VolumeGate({ volumes, loads });
+  const gate = new VolumeGate({ volumes, loads, sources });
   stack.use(
     machine.engine.modules.volumes.claims.connect({
       isCurrent: () => volumes.assigned !== undefined && modules.isConnected(),

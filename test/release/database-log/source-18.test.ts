@@ -1,0 +1,3 @@
+import { sourceSuite } from '../../integration/agent/volumes/database/source-suite.ts';
+
+sourceSuite('conda');
