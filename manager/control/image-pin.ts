@@ -32,6 +32,7 @@ export interface ImageResolver {
   /** Reads images from the nodes by their digests. */
   readonly exports?: {
     blobsOf(digest: string, signal: AbortSignal): Promise<readonly ImageBlob[]>;
+    isIndex(digest: string, signal: AbortSignal): Promise<boolean>;
     open(blob: ImageBlob, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
   };
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;

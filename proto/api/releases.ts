@@ -17,8 +17,8 @@ export interface ReleasedService {
   readonly Image: string;
   /** The mounted images, and those with the files of a project, by their targets. */
   readonly Mounts: Readonly<Record<string, string>>;
-  /** Those of these images that a node has. */
-  readonly Stored: readonly string[];
+  /** Those of these images that a node has; only with `stored`. */
+  readonly Stored?: readonly string[];
   /** The successful deployment that has these images. Absent for a stack of `docker stack deploy`. */
   readonly Deployment?: number;
   readonly GitCommit?: string;
@@ -74,7 +74,9 @@ export const RELEASE_ROUTES = {
     reply: readonly ImageTagView[];
   }>('deploy'),
   /** Returns the images that the services of a stack run, with their deployments. */
-  'GET /shoal/stacks/{name}/release': operation<{ reply: ReleaseView }>('deploy'),
+  'GET /shoal/stacks/{name}/release': operation<{ query: { stored?: boolean }; reply: ReleaseView }>(
+    'deploy',
+  ),
   /** Lists the blobs of the stack's `image` (a digest), for the platforms that nodes have. */
   'GET /shoal/stacks/{name}/export': operation<{
     query: { image: string };

@@ -1,7 +1,9 @@
 import type { BlobJson, ReleasedService, ReleaseView } from '#proto/api/releases.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { BASES_LABEL } from '#proto/types/build-bases.ts';
-import { parseImageName } from '#proto/types/image-name.ts';
+import { parseImageName, registryOf } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { isOneOff, volumeSettingsOf } from '#proto/types/settings/read.ts';
@@ -19,6 +21,7 @@ import { stackNotFound } from './history.ts';
 interface Asking {
   readonly view: StoreView;
   readonly stack: string;
+  readonly caller: Caller;
   readonly signal: AbortSignal;
 }
 
@@ -31,9 +34,10 @@ export class Releases {
   }
 
   /** Throws NOT_FOUND for a stack without services. */
-  async release({ view, stack, signal }: Asking): Promise<ReleaseView> {
+  async release({ view, stack, signal }: Asking, asksNodes: boolean): Promise<ReleaseView> {
     const release = releaseOf(view, stack);
-    const imagesIn = ({ Image, Mounts }: Released): string[] => [Image, ...Object.values(Mounts)];
+    if (!asksNodes) return release;
+    const imagesIn = ({ Image, Mounts }: ReleasedService): string[] => [Image, ...Object.values(Mounts)];
     const images = [...new Set(release.Services.flatMap(imagesIn))].filter(digestOf);
     const found = await Promise.all(images.map((image) => this.#isStored(image, signal)));
     const stored = new Set(images.filter((_, at) => found[at]));
@@ -44,13 +48,24 @@ export class Releases {
     return { ...release, Services };
   }
 
-  /** Throws NOT_FOUND unless a service of the stack has the image, or had it before its last update. */
-  async blobsOf(image: string, { view, stack, signal }: Asking): Promise<BlobJson[]> {
+  /**
+   * Throws NOT_FOUND unless a service of the stack has the image, or had it before its last update. Throws FORBIDDEN if a member
+   * asks for an index that a registry may have written: its entries can name the images of other projects.
+   */
+  async blobsOf(image: string, { view, stack, caller, signal }: Asking): Promise<BlobJson[]> {
     const used = servicesOfStack(view, stack)
       .flatMap(({ spec, previousSpec }) => [spec, previousSpec ?? spec])
-      .flatMap(({ task }) => imagesOf(task));
-    if (!used.some((each) => digestOf(each) === image))
+      .flatMap(({ task }) => imagesOf(task))
+      .filter((each) => digestOf(each) === image);
+    if (used.length === 0)
       throw new ShoalError('NOT_FOUND', `no service of stack ${stack} has the image ${image}`);
+    const isTrusted =
+      caller.rights.isAdministrator || used.some((each) => registryOf(each) === CLUSTER_DOMAIN);
+    if (!isTrusted && (await this.#exports.isIndex(image, signal)))
+      throw new ShoalError(
+        'FORBIDDEN',
+        `only an administrator may copy the multi-platform image ${used[0]}, which no project has built: log in to its registry`,
+      );
     const blobs = await this.#exports.blobsOf(image, signal);
     return blobs.map(({ digest, size }) => ({ Digest: digest, Size: size }));
   }
@@ -76,16 +91,14 @@ export class Releases {
   }
 }
 
-type Released = Omit<ReleasedService, 'Stored'>;
-
-function releaseOf(view: StoreView, stack: string): { Unfinished?: number; Services: Released[] } {
+function releaseOf(view: StoreView, stack: string): ReleaseView {
   const services = servicesOfStack(view, stack).filter(({ spec }) => !isOneOff(spec));
   const [unfinished] = view.deployments.unfinishedOf(stack);
   if (services.length === 0 && unfinished === undefined) throw stackNotFound(stack);
   const isDeployed = services.some((service) => isOfShoalDeploy(view, service));
   const declared = declarationsOf(view, stack);
   const drift = new Map(driftOf(view, stack).map((each) => [each.Service, each]));
-  const Services = services.map((service): Released => {
+  const Services = services.map((service): ReleasedService => {
     const { name } = service.spec;
     const [Drift, Bases] = [drift.get(name), service.spec.labels?.[BASES_LABEL]];
     return {
@@ -102,7 +115,7 @@ function releaseOf(view: StoreView, stack: string): { Unfinished?: number; Servi
 function originOf(
   { spec }: Service,
   declared: readonly Declaration[],
-): Pick<Released, 'Deployment' | 'GitCommit' | 'Doubt'> {
+): Pick<ReleasedService, 'Deployment' | 'GitCommit' | 'Doubt'> {
   const { deployment } = declared.findLast((each) => sameValue(digestsOf(each.spec), digestsOf(spec))) ?? {};
   if (deployment === undefined) return { Doubt: 'by-hand' };
   if (deployment.status.result !== 'succeeded') return { Doubt: 'failed' };
@@ -110,7 +123,7 @@ function originOf(
   return { Deployment: deployment.number, ...(gitCommit !== undefined && { GitCommit: gitCommit }) };
 }
 
-function namedImagesOf({ task }: ServiceSpec): Pick<Released, 'Image' | 'Mounts'> {
+function namedImagesOf({ task }: ServiceSpec): Pick<ReleasedService, 'Image' | 'Mounts'> {
   const { image, mounts = [] } = withPinnedImage(task).container;
   const named = mounts.flatMap(({ type, source, target, volume }) => {
     const mounted = type === 'image' ? source : volumeSettingsOf(volume).filesImage;

@@ -35,7 +35,7 @@ test.serial('staging guide: two clusters, and two stacks on one', (t) =>
       t.regex(await inWeb('production.env', 'env'), /STAGE=production/);
       t.is(await inWeb('staging.env', 'ls /data'), 'trial');
       t.is(await inWeb('production.env', 'ls /data'), '');
-      t.is(await run('shoal stack history shop -q --context production'), '1');
+      t.is(await run('shoal stack history shop -q --context production'), '2\n1');
     }),
   ),
 );

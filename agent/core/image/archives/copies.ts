@@ -95,10 +95,10 @@ function keyOf({ name }: Member, digest: Digest): string {
   return `${digest} ${name}`;
 }
 
-/** A node would take an absent platform from any node that has its digest, so the index of a member must be complete. */
+/** Nodes take an absent entry from any node that has its digest, so the index of a member must be complete. */
 function copiedEntries(index: Buffer, blobs: ReadonlySet<Digest>, member: Member | undefined): Descriptor[] {
   const { manifests } = parseIndex(index);
-  const absent = manifests.find((each) => !blobs.has(each.digest) && isRunnable(each));
+  const absent = manifests.find((each) => !blobs.has(each.digest));
   if (absent === undefined || member === undefined)
     return manifests.filter(({ digest }) => blobs.has(digest));
   throw new ShoalError(

@@ -23,9 +23,9 @@ export class ImageExports {
   /** Returns the blobs of an image, without the platforms that no node has. Throws NOT_FOUND if none has any. */
   async blobsOf(digest: Digest, signal: AbortSignal): Promise<Blob[]> {
     const root = await this.#manifest(digest, signal);
-    const isIndex = root !== undefined && isIndexType(manifestTypeOf(root, undefined));
-    const entries = isIndex ? parseIndex(root).manifests.filter((each) => !isIndexType(each.mediaType)) : [];
-    const found: Blob[] = root && !isIndex ? contentOf(root) : [];
+    const listed = root && isIndex(root) ? parseIndex(root).manifests : [];
+    const entries = listed.filter((each) => !isIndexType(each.mediaType));
+    const found: Blob[] = root && !isIndex(root) ? contentOf(root) : [];
     for (const entry of entries) {
       const manifest = await this.#manifest(entry.digest, signal);
       if (manifest !== undefined) found.push(entry, ...contentOf(manifest));
@@ -35,6 +35,10 @@ export class ImageExports {
     return [
       ...new Map([{ digest, size: root.length }, ...found].map((each) => [each.digest, each])).values(),
     ];
+  }
+
+  async isIndex(digest: Digest, signal: AbortSignal): Promise<boolean> {
+    return isIndex(await this.#manifest(digest, signal));
   }
 
   /** Throws NOT_FOUND before the stream starts if no node has the blob. */
@@ -55,6 +59,10 @@ export class ImageExports {
     const { store, peers } = this.#modules;
     return firstAvailable([sourceOfBlobs(store.blobs), ...(peers ? [peersSource(peers)] : [])]);
   }
+}
+
+function isIndex(document: Uint8Array | undefined): boolean {
+  return document !== undefined && isIndexType(manifestTypeOf(document, undefined));
 }
 
 function contentOf(manifest: Uint8Array): Blob[] {

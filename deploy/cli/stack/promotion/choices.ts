@@ -144,7 +144,7 @@ function promoted(slot: Slot, { from, image }: Match, context: Context, report: 
       withShortDigests(`the files name ${slot.written}, but it gets ${wanted} of ${shown}`),
     );
   const present = imageAt(slot, own) ?? '';
-  const isSame = digestOf(present) === name.digest && own?.Stored.includes(present);
+  const isSame = digestOf(present) === name.digest && own?.Stored?.includes(present);
   if (isSame) return { ...slot, from, image: present, needs: 'nothing' };
   const mayPull = files.stack.PullPolicies?.some(({ Service }) => Service === slot.build?.fullName);
   return { ...slot, from, image: wanted, needs: slot.build && !mayPull ? 'copy' : 'pull' };

@@ -25,7 +25,7 @@ export async function withPromotedImages(run: Run, shown: string): Promise<Run> 
   const { stack, client } = sourceOf(shown, run);
   const [source, own, prefix] = await Promise.all([
     settledRelease(new StackClient(stack, client), shown),
-    unlessNotFound(run.stack.ask('GET /shoal/stacks/{name}/release', {})),
+    unlessNotFound(run.stack.ask('GET /shoal/stacks/{name}/release', { query: { stored: true } })),
     prefixOf(run.stack, run.preview),
   ]);
   const { choices, findings } = chooseImages(loaded, { stack, shown, source, own: own?.Services ?? [] });

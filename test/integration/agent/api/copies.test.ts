@@ -117,6 +117,13 @@ test('copy: a member gets no image of another project by naming its digests', as
   await t.throwsAsync(ask(manifest.digest, []), { message: /expected it in Blobs/ });
   const index = await putIndex(from, manifest, (await imageWith(from, 'own')).manifest);
   await t.throwsAsync(copy(from, index, client), { message: /lacks the image for linux\/amd64/ });
+  const own = {
+    ...(await imageWith(from, 'own')).manifest,
+    platform: { os: 'linux', architecture: 'amd64' },
+  };
+  const manifests = [own, { ...manifest, platform: { os: 'unknown', architecture: 'unknown' } }];
+  const attested = await from.blobs.put(Buffer.from(JSON.stringify({ schemaVersion: 2, manifests })));
+  await t.throwsAsync(copy(from, attested, client), { message: /lacks the image for unknown/ });
   t.is(localTag(store.table, TAG), undefined);
   const ofAdministrator = await openTarget(t, ADMINISTRATOR);
   await copy(from, index, ofAdministrator.client);
