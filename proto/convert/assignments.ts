@@ -136,6 +136,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
     messageConverter<TaskLifecycle, wire.AssignedTaskLifecycle>('lifecycle of a task', {
       unhealthyMsMax: optional(uint32),
       isFirstStart: optional(flag),
+      isNewVersion: optional(flag),
       requiredPorts: optional(optionalTextList),
       runsOnce: optional(flag),
       mayListen: optional(flag),

@@ -62,7 +62,13 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   hasListened: optional(flag),
   hasWrittenFiles: optional(flag),
   writes: optional(
-    optionalList(messageConverter<MountWrite, wire.MountWrite>('mount', { target: text, wasEmpty: flag })),
+    optionalList(
+      messageConverter<MountWrite, wire.MountWrite>('mount', {
+        target: text,
+        wasEmpty: flag,
+        hasNewDirectory: optional(flag),
+      }),
+    ),
   ),
 });
 

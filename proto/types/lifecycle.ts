@@ -8,6 +8,8 @@ export interface TaskLifecycle {
   readonly unhealthyMsMax?: number;
   /** The first start with its data has not finished. Its node does not stop it until it is healthy, and reports its writes. */
   readonly isFirstStart?: boolean;
+  /** Its version has never run well with its data. Its node reports its writes, and whether it listens before it is healthy. */
+  readonly isNewVersion?: boolean;
   /**
    * The ports on which the version before has listened, by `portNameOf`. The task is not ready without them. In another task's
    * network namespace, they are ports of that task.

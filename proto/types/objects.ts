@@ -383,7 +383,7 @@ export interface TaskStatus {
   readonly ports?: readonly PortConfig[];
   /** Also present if the task has survived. Release 0.5.0 reports only `fault`. */
   readonly oomKill?: OomKill;
-  /** The mounts in which it has written files. Its node looks only under `TaskLifecycle.isFirstStart`. */
+  /** The mounts in which it has written files. Its node looks only under `TaskLifecycle.isFirstStart` and `isNewVersion`. */
   readonly writes?: readonly MountWrite[];
   /** A process of the task has listened on a port. Its node looks only under `TaskLifecycle.mayListen`. */
   readonly hasListened?: boolean;

@@ -100,7 +100,9 @@ export class ContainerController implements TaskController {
     this.#reach = new ContainerReach(context, { ...modules, container: () => this.#container() });
     this.#inheritance = new ContainerInheritance(context, modules);
     this.#openPorts = new OpenPorts(context.revision, modules);
-    this.#listenWatch = new ListenWatch(modules, () => this.#lifecycle?.mayListen === true);
+    this.#listenWatch = new ListenWatch(modules, () =>
+      Boolean(this.#lifecycle?.mayListen || this.#lifecycle?.isNewVersion),
+    );
     this.#delivery = new PortDelivery(servedPortsOf(context.revision), modules);
     this.traffic = trafficOf(context, modules.containers, () => this.#mustHave().id);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
@@ -161,6 +163,7 @@ export class ContainerController implements TaskController {
     }
     this.#started = this.#container();
     this.#announceExit(id);
+    using _watch = this.#lifecycle?.isNewVersion ? this.#listenWatch.during(id) : undefined;
     const hookFailure = await this.#hooks.postStart(id, signal, explain);
     if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, explain, signal);
     await this.#healthy(id, explain, signal);
@@ -375,7 +378,8 @@ export class ContainerController implements TaskController {
   }
 
   writes(): Promise<MountWrite[]> | undefined {
-    const container = this.#lifecycle?.isFirstStart ? (this.#container() ?? this.#started) : undefined;
+    const { isFirstStart, isNewVersion } = this.#lifecycle ?? {};
+    const container = isFirstStart || isNewVersion ? (this.#container() ?? this.#started) : undefined;
     return container && mountWritesOf(container, this.#modules.clock);
   }
 

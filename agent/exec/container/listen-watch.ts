@@ -26,12 +26,20 @@ export class ListenWatch {
     return this.#hasListened;
   }
 
+  /** Checks until the result is disposed of. */
+  during(id: string): Disposable {
+    const ended = new AbortController();
+    // The watch rejects only when it or the container has ended.
+    this.watch(id, () => undefined, ended.signal).catch(() => undefined);
+    return { [Symbol.dispose]: () => ended.abort() };
+  }
+
   /** Checks until the container listens, or the signal aborts. */
   async watch(id: string, changed: () => void, signal: AbortSignal): Promise<void> {
     const { clock, containers } = this.#modules;
     const startMs = clock.monotonicMs();
     while (!this.#hasListened) {
-      this.#hasListened = this.#isWanted() && (await containers.hasListener(id));
+      if (this.#isWanted() && (await containers.hasListener(id))) this.#hasListened = true;
       if (this.#hasListened) return changed();
       await clock.sleep(
         Math.min(PAUSE_MS_MIN + (clock.monotonicMs() - startMs) * PAUSE_SHARE, PAUSE_MS_MAX),

@@ -1,5 +1,5 @@
 import { lstat, opendir, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import type { MountWrite } from '#proto/types/volumes/first-start.ts';
 import type { ContainerSummary } from '../../core/engine.ts';
@@ -21,15 +21,20 @@ export async function mountWritesOf(
   const startMs = Date.parse(state.StartedAt);
   if (!(startMs > 0)) return [];
   const late = Promise.withResolvers<Found>();
-  const cancel = clock.timer(WAIT_MS_MAX, () => late.resolve({ hasNew: true, hasOld: true }));
+  const cancel = clock.timer(WAIT_MS_MAX, () =>
+    late.resolve({ hasNew: true, hasOld: true, hasNewDirectory: false }),
+  );
   const writes = await Promise.all(
     mounts
       .filter(
         ({ type, rw, source }) => rw && (type === 'volume' || type === 'bind') && source.startsWith('/'),
       )
       .map(async ({ source, subpath = '', destination }) => {
-        const { hasNew, hasOld } = await Promise.race([search(join(source, subpath), startMs), late.promise]);
-        return hasNew ? [{ target: destination, wasEmpty: !hasOld }] : [];
+        const found = search(join(source, subpath), startMs);
+        const { hasNew, hasOld, hasNewDirectory } = await Promise.race([found, late.promise]);
+        return hasNew
+          ? [{ target: destination, wasEmpty: !hasOld, ...(hasNewDirectory && { hasNewDirectory }) }]
+          : [];
       }),
   );
   cancel();
@@ -40,28 +45,38 @@ interface Found {
   hasNew: boolean;
   /** Empty files such as `.gitkeep` do not count. */
   hasOld: boolean;
+  /** A new directory has a file with content. */
+  hasNewDirectory: boolean;
 }
 
 /** Directories and links do not count: entrypoints create them before they check their settings. */
 async function search(top: string, startMs: number): Promise<Found> {
-  const found = { hasNew: false, hasOld: false };
+  const found = { hasNew: false, hasOld: false, hasNewDirectory: false };
   const paths = [top];
+  const newDirectories = new Set<string>();
   for (const path of paths) {
     // The top may be a link of the host. The container may delete any file meanwhile.
     const stats = await (path === top ? stat : lstat)(path).catch(() => undefined);
-    if (stats?.isDirectory()) await addEntries(path, paths).catch(() => undefined);
+    if (stats?.isDirectory()) {
+      if (stats.birthtimeMs >= startMs - TICK_MS && path !== top) newDirectories.add(path);
+      // Old files must not crowd out those of a new directory.
+      await addEntries(path, paths, newDirectories.has(path) ? 2 * ENTRIES_MAX : ENTRIES_MAX).catch(
+        () => undefined,
+      );
+    }
     if (!stats?.isFile()) continue;
     // Some file systems have no time of birth. The runtime creates empty files as mount points just before the start.
     const bornMs = stats.birthtimeMs || stats.mtimeMs;
     found.hasNew ||= Math.max(bornMs, stats.mtimeMs) >= startMs - (stats.size > 0 ? TICK_MS : 0);
     found.hasOld ||= stats.size > 0 && bornMs < startMs - TICK_MS;
-    if (found.hasNew && found.hasOld) break;
+    found.hasNewDirectory ||= stats.size > 0 && newDirectories.has(dirname(path));
+    if (found.hasNew && found.hasOld && found.hasNewDirectory) break;
   }
   return found;
 }
 
-async function addEntries(directory: string, paths: string[]): Promise<void> {
-  if (paths.length >= ENTRIES_MAX) return;
+async function addEntries(directory: string, paths: string[], pathsMax: number): Promise<void> {
+  if (paths.length >= pathsMax) return;
   for await (const { name } of await opendir(directory))
-    if (paths.push(join(directory, name)) >= ENTRIES_MAX) return;
+    if (paths.push(join(directory, name)) >= pathsMax) return;
 }

@@ -20,7 +20,9 @@ export function taskWarningsOf(view: StoreView, deployment: Deployment): string[
   const ofChanged = status.changed.flatMap((entry) => {
     const service = view.services.get(entry.serviceId);
     const remarks = service && status.result === 'succeeded' ? remarksOn(view, service) : [];
-    const warnings = [...remarks, cutWarning(deployment, entry, attempts)];
+    const wanted = deployment.spec.services.find(({ name }) => name === entry.name);
+    const isHeldBack = wanted !== undefined && cutStartsOf(view, wanted).length > 0;
+    const warnings = isHeldBack ? remarks : [...remarks, cutWarning(deployment, entry, attempts)];
     return warnings.flatMap((warning) => (warning ? `${entry.name}: ${warning}` : []));
   });
   const ofStack =

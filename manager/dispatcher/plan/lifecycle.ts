@@ -13,7 +13,7 @@ import {
   networkHostOf,
 } from '../../orchestrator/dependencies/joins.ts';
 import { isSamePort } from '../../orchestrator/endpoints.ts';
-import { mayBeFilling } from '../../orchestrator/first-starts/records.ts';
+import { mayBeFilling, placesOf, startsNewVersion } from '../../orchestrator/first-starts/records.ts';
 import {
   hasComposeLifecycle,
   isFirstWithData,
@@ -57,6 +57,9 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
     lifecycle: {
       ...(unhealthyMsMax !== false && { unhealthyMsMax }),
       ...((starts ? isFirstWithData(view, task) : mayBeFilling(view, task)) && { isFirstStart: true }),
+      ...(placesOf(view, task).some((place) => startsNewVersion(view, task, place)) && {
+        isNewVersion: true,
+      }),
       ...(requiredPorts.length > 0 && { requiredPorts }),
       ...((runsOnce || isNotRestarted) && { runsOnce: true }),
       ...(isNotRestarted && { isNotRestarted }),

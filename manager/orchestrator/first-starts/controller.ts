@@ -2,7 +2,7 @@ import type { TaskId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { type FirstStart, isCut } from '#proto/types/volumes/first-start.ts';
+import { type Cut, type FirstStart, isCut } from '#proto/types/volumes/first-start.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Controller, Scope } from '../controller.ts';
@@ -12,19 +12,22 @@ import { hasHealthCheck, isFirstAt, keepsData } from '../lifecycle.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
 import { servicesOfStack, stackOf } from '../stacks.ts';
 import { isOnNode } from '../volumes/bindings.ts';
-import { cutBy, finishedAtMs, hasOpenedPort, listens } from './judge.ts';
+import { cutBy, finishedAtMs, hasOpenedPort, listens, updateCutBy } from './judge.ts';
 import {
   concerns,
   cutStartsOf,
   firstStartAt,
+  holdsBack,
   isGuarded,
   isRecorded,
-  KEPT,
   keepingOf,
+  kept,
   keyOf,
   type Place,
   placesOf,
   putFirstStarts,
+  startsNewVersion,
+  versionOf,
 } from './records.ts';
 
 /** Limit on the tasks of a first start. Further replicas that share the data add nothing to what is known. */
@@ -47,10 +50,8 @@ export const firstStartController: Controller = {
     if (services.length === 0) return EMPTY_PLAN;
     const steps = usesOf(view, services).map((use): Next & { readonly use: Use } => {
       const next = nextOf(view, use, nowMs);
-      return {
-        use,
-        ...(isKept(view, next.start) ? { start: KEPT } : next),
-      };
+      const start = withUpdates(view, next.start, use, nowMs);
+      return { use, ...(isKept(view, start) ? { start: kept(start) } : { ...next, start }) };
     });
     const changed = steps.flatMap(({ use: { place }, start }) =>
       start === undefined || sameValue(start, storedAt(view, place)) ? [] : [[place, start] as const],
@@ -83,8 +84,8 @@ function usesOf(view: StoreView, services: readonly Service[]): Use[] {
     for (const each of view.tasks.lazyByService(id)) {
       if (isOnNode(each)) for (const place of placesOf(view, each.task)) at(place).tasks.push(each.task);
       const ofNode = each.nodeId && view.nodes.get(each.nodeId)?.firstStarts;
-      for (const { name, taskIds } of ofNode || [])
-        if (taskIds.includes(each.task.id)) at({ name, nodeId: each.nodeId });
+      for (const { name, taskIds, updateIds } of ofNode || [])
+        if ((updateIds ?? taskIds).includes(each.task.id)) at({ name, nodeId: each.nodeId });
     }
   }
   return [...uses.values()];
@@ -153,8 +154,29 @@ function reviewed(view: StoreView, stored: FirstStart, { place, tasks }: Use, no
   return cut ? { state: cut, taskIds: [task.id], ...namesOf(owner), sinceMs: task.createdAtMs } : settled;
 }
 
+/** Follows the tasks that start a new version with data whose first start has finished. Listing them ensures that each is judged once. */
+function withUpdates(
+  view: StoreView,
+  start: FirstStart | undefined,
+  { place, tasks }: Use,
+  nowMs: number,
+): FirstStart | undefined {
+  if (start !== undefined && start.state !== 'finished') return start;
+  const { updateIds: listed = [], ...finished }: FirstStart = start ?? { state: 'finished', taskIds: [] };
+  for (const task of listed.flatMap((id) => view.tasks.get(id) ?? [])) {
+    const owner = view.services.get(task.serviceId);
+    const { hasWritten, hasNewDirectory = false } = writesAt(view, task, place);
+    const cut = owner && hasWritten && updateCutBy(view, owner, task, { hasNewDirectory, nowMs });
+    if (cut)
+      return { state: cut, taskIds: [task.id], ...namesOf(owner), sinceMs: task.createdAtMs, isUpdate: true };
+  }
+  const starting = tasks.filter((task) => startsNewVersion(view, task, place));
+  const updateIds = starting.slice(0, TASKS_MAX).map(({ id }) => id);
+  return updateIds.length > 0 ? { ...finished, updateIds } : start && finished;
+}
+
 /** Whether a deployment under way accepts the data of a first start that was cut short. Its own tasks must finish theirs. */
-function isKept({ deployments }: StoreView, start: FirstStart | undefined): boolean {
+function isKept({ deployments }: StoreView, start: FirstStart | undefined): start is FirstStart {
   if (!isCut(start)) return false;
   return [...deployments.unfinished.all()].some(
     ({ status: { stage, keptStarts }, createdAtMs }) =>
@@ -185,15 +207,16 @@ function writesAt(
   view: StoreView,
   task: Task,
   { name }: Place,
-): { hasWritten: boolean; foundEmpty?: boolean } {
+): { hasWritten: boolean; foundEmpty?: boolean; hasNewDirectory?: boolean } {
   const { state, container, writes = [] } = task.status;
   // A node that is gone reports nothing.
   if (state === TaskState.Orphaned) return { hasWritten: container !== undefined };
   const mounts = writes.length === 0 ? [] : placesOf(view, task).filter((each) => each.name === name);
   const own = writes.filter(({ target }) => mounts.some((each) => each.target === target));
-  if (own.some(({ wasEmpty }) => wasEmpty)) return { hasWritten: true, foundEmpty: true };
+  const found = { hasWritten: own.length > 0, hasNewDirectory: own.some((write) => write.hasNewDirectory) };
+  if (own.some(({ wasEmpty }) => wasEmpty)) return { ...found, foundEmpty: true };
   return {
-    hasWritten: own.length > 0,
+    ...found,
     ...(mounts.some((each) => each.isOfProject) && { foundEmpty: false }),
   };
 }
@@ -204,10 +227,13 @@ function isBeingLoaded({ volumes }: StoreView, { name }: Place): boolean {
 }
 
 /** Returns the tasks that were prepared before a first start was cut short. Their successors wait without a node, and say why. */
-function heldTasksOf({ services }: StoreView, { place, tasks }: Use, cut: FirstStart): TaskId[] {
+function heldTasksOf(view: StoreView, { place, tasks }: Use, cut: FirstStart & { state: Cut }): TaskId[] {
   const isHeld = (task: Task): boolean => {
-    const spec = services.get(task.serviceId)?.spec;
-    return task.status.state < TaskState.Starting && spec !== undefined && concerns(spec, place.nodeId, cut);
+    const spec = view.services.get(task.serviceId)?.spec;
+    if (task.status.state >= TaskState.Starting || spec === undefined) return false;
+    return (
+      concerns(spec, place.nodeId, cut) && holdsBack(view, { ...cut, ...place }, versionOf(view, task, spec))
+    );
   };
   return tasks.filter((task) => !isAskedToStop(task) && isHeld(task)).map(({ id }) => id);
 }

@@ -12,7 +12,8 @@ import { readinessOf } from '../rollout/readiness.ts';
 import { hasSucceeded, isRunning, isStarting } from '../slots.ts';
 import { stackOf } from '../stacks.ts';
 import { withPrerequisites } from '../steps.ts';
-import { isFilling } from './records.ts';
+import { isFilling, placesOf, startsNewVersion } from './records.ts';
+import { wasHealthy } from './versions.ts';
 
 /* Decides what the state of one task means for its first start. */
 
@@ -48,6 +49,8 @@ export function finishedAtMs(view: StoreView, service: Service, task: Task): num
 
 /** Whether a stop would cut the first start of a task short, if it has written files. */
 export function mayBeCutShort(view: StoreView, { spec }: Service, task: Task): boolean {
+  if (isStarting(task) && placesOf(view, task).some((place) => startsNewVersion(view, task, place)))
+    return true;
   return (isStarting(task) || (isRunning(task) && !hasHealthCheck(spec))) && isFilling(view, task);
 }
 
@@ -66,6 +69,24 @@ export function cutBy(view: StoreView, service: Service, task: Task, nowMs: numb
   if (code >= SIGNAL_CODES.min && code <= SIGNAL_CODES.max) return 'killed';
   if (hasSucceeded(service, task) || isMeantToEnd(stateOf(view, service), task)) return undefined;
   return awaitsOther(view, service, nowMs) ? undefined : 'crashed';
+}
+
+/**
+ * Like `cutBy`, for a new version that has written to data in use. Most such writes are a server's usual ones. So a crash counts only
+ * if it leaves a new directory, and an interruption only then or before the task has listened.
+ */
+export function updateCutBy(
+  view: StoreView,
+  service: Service,
+  task: Task,
+  { hasNewDirectory, nowMs }: { readonly hasNewDirectory: boolean; readonly nowMs: number },
+): Cut | undefined {
+  const { state, fault, container } = task.status;
+  if (wasHealthy(task)) return undefined;
+  // Its node fails a task that stays unhealthy or opens no port, whatever its exit code.
+  const wasStopped = state === TaskState.Failed && (fault === 'unhealthy' || container?.exitCode === 0);
+  const cut = wasStopped ? 'stopped' : cutBy(view, service, task, nowMs);
+  return hasNewDirectory || (cut !== 'crashed' && !hasOpenedPort(task)) ? cut : undefined;
 }
 
 /** Whether a dependency of a service may not answer yet. Many applications exit until their database does. */

@@ -4,6 +4,7 @@ import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { followsCompose, isOneOff, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { isJob, isWrittenVolume, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { CUTS, type Cut, type FirstStart, isCut } from '#proto/types/volumes/first-start.ts';
 import { hostFoldersIn, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { isBoundTo, namedMountsOf } from '#proto/types/volumes/rules.ts';
@@ -12,6 +13,7 @@ import { withoutStoredFields } from '../../store/unstored.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodeNameOf } from '../slots.ts';
 import { mountsOf } from '../volumes/bindings.ts';
+import { hasRunWell, type Version } from './versions.ts';
 
 /* Reads and writes the stored first starts. A followed volume has its own; a node has those of its other data. */
 
@@ -77,7 +79,9 @@ export function putFirstStarts(view: StoreView, starts: readonly (readonly [Plac
     const { firstStarts: before = [], ...node } = withoutStoredFields(row);
     const firstStarts = [
       ...before.filter((each) => !own.some(([{ name }]) => name === each.name)),
-      ...own.flatMap(([{ name }, start]) => (start.state === 'finished' ? [] : { ...start, name })),
+      ...own.flatMap(([{ name }, start]) =>
+        start.state === 'finished' && !start.updateIds ? [] : { ...start, name },
+      ),
     ].slice(-OF_NODE_MAX);
     return [{ kind: 'putNode', node: { ...node, ...(firstStarts.length > 0 && { firstStarts }) } }];
   });
@@ -109,7 +113,30 @@ export function mayBeFilling(view: StoreView, task: Task): boolean {
   });
 }
 
-/** Returns the first starts that were cut short, of the data to which the tasks of a spec would write. */
+/** Whether a task is not ready yet, and its version has never run well with data that has had its first start. */
+export function startsNewVersion(view: StoreView, task: Task, place: Place): boolean {
+  const service = view.services.get(task.serviceId);
+  if (task.status.state >= TaskState.Running || service === undefined || !isRecorded(service)) return false;
+  const { state = 'finished' } = firstStartAt(view, place) ?? {};
+  return state === 'finished' && isNewAt(view, versionOf(view, task, service.spec), place);
+}
+
+export function versionOf(view: StoreView, { serviceId, specVersion }: Task, spec: ServiceSpec): Version {
+  return { name: spec.name, task: view.revision(serviceId, specVersion)?.task ?? spec.task };
+}
+
+function isNewAt(view: StoreView, version: Version, place: Place): boolean {
+  return !hasRunWell(view, version, (task) =>
+    placesOf(view, task).some((had) => keyOf(had) === keyOf(place)),
+  );
+}
+
+/** Whether a version must not start with the data. */
+export function holdsBack(view: StoreView, cut: CutStart, version: Version): boolean {
+  return !cut.isUpdate || isNewAt(view, version, cut);
+}
+
+/** Returns the first starts that were cut short, and keep the tasks of a spec from starting. */
 export function cutStartsOf(view: StoreView, spec: ServiceSpec): CutStart[] {
   const written = (spec.task.container.mounts ?? []).flatMap((mount) => writtenNameOf(mount) ?? []);
   if (written.length === 0 || !isGuarded(spec)) return [];
@@ -126,7 +153,7 @@ export function cutStartsOf(view: StoreView, spec: ServiceSpec): CutStart[] {
       .filter((start) => names.has(start.name) && concerns(spec, nodeId, start))
       .flatMap((start) => (isCut(start) ? { ...start, nodeId } : [])),
   );
-  return [...ofVolumes, ...ofNodes];
+  return [...ofVolumes, ...ofNodes].filter((cut) => holdsBack(view, cut, spec));
 }
 
 /** Whether a first start on a node keeps a service from starting. Other nodes have other directories with the same path. */
@@ -144,33 +171,38 @@ function namesBySlot({ name, labels = {}, task, mode }: ServiceSpec): string[] {
 export function cutStartOf(view: StoreView, task: Task): CutStart | undefined {
   const spec = view.services.get(task.serviceId)?.spec;
   if (!spec?.task.container.mounts?.some(writtenNameOf) || !isGuarded(spec)) return undefined;
+  const version = versionOf(view, task, spec);
   for (const { name, nodeId } of placesOf(view, task)) {
     const start = firstStartAt(view, { name, nodeId });
-    if (isCut(start)) return { ...start, name, nodeId };
+    const cut = isCut(start) && { ...start, name, nodeId };
+    if (cut && holdsBack(view, cut, version)) return cut;
   }
   const isOnAnyNode = task.nodeId === undefined && [...view.nodes.all()].some(hasCutStart);
-  return isOnAnyNode ? cutStartsOf(view, spec).find(({ nodeId }) => nodeId) : undefined;
+  return isOnAnyNode ? cutStartsOf(view, { ...spec, ...version }).find(({ nodeId }) => nodeId) : undefined;
 }
 
 function hasCutStart({ firstStarts }: Node): boolean {
   return firstStarts?.some(isCut) === true;
 }
 
-/** What a first start becomes when its data is accepted. The user may have emptied that, so the next start is guarded, too. */
-export const KEPT: FirstStart = { state: 'begun', taskIds: [] };
+/** Returns what a first start becomes when its data is accepted. The user may have emptied that, so the next start is guarded, too. */
+export function kept({ isUpdate }: FirstStart): FirstStart {
+  return { state: isUpdate ? 'finished' : 'begun', taskIds: [] };
+}
 
 /** Returns the changes that let the tasks of these specs use their data as it is. */
 export function keepingChanges(view: StoreView, specs: readonly ServiceSpec[]): Change[] {
   const cuts = new Map(specs.flatMap((spec) => cutStartsOf(view, spec)).map((cut) => [keyOf(cut), cut]));
   return putFirstStarts(
     view,
-    [...cuts.values()].map((cut) => [cut, KEPT]),
+    [...cuts.values()].map((cut) => [cut, kept(cut)]),
   );
 }
 
 /** Returns a text such as `volume shop_data may be incomplete: shop_db was killed in its first start`. */
 export function cutText(view: StoreView, cut: CutStart): string {
-  return `${placeText(view, cut)} may be incomplete: ${cut.service} ${CUTS[cut.state]} in its first start`;
+  const who = cut.isUpdate ? `a new version of ${cut.service}` : cut.service;
+  return `${placeText(view, cut)} may be incomplete: ${who} ${CUTS[cut.state]} in its first start`;
 }
 
 function placeText({ nodes }: StoreView, { name, nodeId }: Place): string {
@@ -185,6 +217,8 @@ export function keepingOf({ stack = '', service = '' }: Pick<FirstStart, 'stack'
 
 export function waysOnText(cut: CutStart): string {
   const deploy = `deploy with --accept ${keepingOf(cut)}`;
+  if (cut.isUpdate)
+    return `If "shoal logs ${cut.service}" shows an import or a migration, remove what that has written. Then, or to keep the data, ${deploy}`;
   return cut.nodeId === undefined
     ? `To begin again with an empty volume, run "shoal volume reset ${cut.name}". To keep the data, ${deploy}`
     : `To begin again, empty it first. To go on with what it has, ${deploy}`;

@@ -22,9 +22,13 @@ export interface FirstStart {
   readonly sinceMs?: number;
   /** The data began without files, so all that it has comes from the first start. A finished one keeps this until its task listens. */
   readonly wasEmpty?: boolean;
+  /** Of a finished one: the tasks that are starting a new version with the data. */
+  readonly updateIds?: readonly TaskId[];
+  /** It is the first start of a new version that was cut short. The versions that have run well still start with the data. */
+  readonly isUpdate?: boolean;
 }
 
-/** The first start with data that has no volume's row to follow it. A node keeps only those that have not finished. */
+/** The first start with data that has no volume's row to follow it. A node keeps a finished one only for its `updateIds`. */
 export interface NodeFirstStart extends FirstStart {
   /** The path of a bind mount, or the name of a volume. */
   readonly name: string;
@@ -35,6 +39,8 @@ export interface MountWrite {
   readonly target: string;
   /** It had no file with content when the task started. */
   readonly wasEmpty: boolean;
+  /** The task has created a directory, and a file in it. */
+  readonly hasNewDirectory?: boolean;
 }
 
 export function isCut<Start extends FirstStart>(start: Start | undefined): start is Start & { state: Cut } {

@@ -204,3 +204,28 @@ test.serial('lifecycle: a version that listens only at loopback fails, and the o
     t.is(await cluster.ask('m1', 8080), before);
   });
 });
+
+test.serial('lifecycle: no deployment succeeds on half of an import into a used volume', async (t) => {
+  t.timeout(TEST_MS_MAX);
+  await withSharedPair(t, async (cluster) => {
+    const { deploy, inDb } = await projectOn(cluster);
+    // Version 1 has nothing to import. Version 3 listens, but is never healthy.
+    const script = [
+      'date >/data/pid; [ $$V = 3 ] && exec httpd -f',
+      '[ $$V = 1 -o -e /data/rows ] || { echo 1 >/data/rows; until [ -e /data/go ]; do sleep 0.1; done; echo 2 >>/data/rows; }',
+      'touch /ready; exec sleep 999',
+    ].join('; ');
+    const db = `db: {${BASE}, restart: always, volumes: ["data:/data"], command: [sh, -c, '${script}'],
+      healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, start_period: 1h}, deploy: {labels: {shoal.update.deadline: 10s}}}`;
+    t.regex(await deploy(db, '1'), /exit 0$/);
+    for (const version of ['3', '2']) {
+      t.regex(await deploy(db, version), /exit 1$/);
+      t.is(await inDb('echo $V'), '1\nexit 0');
+    }
+    t.is(await inDb('cat /data/rows'), '1\nexit 0');
+    t.regex(await deploy(db, '2'), /--accept unfinished-start:db.*exit [^0]$/s);
+    t.is(await inDb('rm /data/rows; touch /data/go; echo $V'), '1\nexit 0');
+    t.regex(await deploy(db, '2', '--accept', 'unfinished-start:db'), /exit 0$/);
+    t.is(await inDb('cat /data/rows'), '1\n2\nexit 0');
+  });
+});

@@ -84,7 +84,13 @@ const assignedTask = object<AssignedTask>(
     ),
     lifecycle: fc.constantFrom(
       {},
-      { unhealthyMsMax: 0, isFirstStart: true, requiredPorts: ['80/tcp'], runsOnce: true },
+      {
+        unhealthyMsMax: 0,
+        isFirstStart: true,
+        isNewVersion: true,
+        requiredPorts: ['80/tcp'],
+        runsOnce: true,
+      },
       { loopbackPorts: [{ protocol: 'tcp', targetPort: 80, publishMode: 'ingress' }] },
     ),
     project: text,

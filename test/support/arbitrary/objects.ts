@@ -155,7 +155,7 @@ export const anyTaskStatus = object<TaskStatus>(
     openPorts: shortList(text),
     hasListened: flag,
     hasWrittenFiles: flag,
-    writes: shortList(object({ target: text, wasEmpty: fc.boolean() }, {})),
+    writes: shortList(object({ target: text, wasEmpty: fc.boolean() }, { hasNewDirectory: flag })),
     oomKill: object({ atMs: count, count: uint32 }, { limitBytes: count }),
     ports: shortList(port),
   },

@@ -17,7 +17,14 @@ import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uin
 
 export const anyFirstStart = object<FirstStart>(
   { state: fc.constantFrom('begun', 'finished', 'killed'), taskIds: shortList(anyId<'task'>()) },
-  { service: text, stack: text, sinceMs: count, wasEmpty: flag },
+  {
+    service: text,
+    stack: text,
+    sinceMs: count,
+    wasEmpty: flag,
+    updateIds: shortList(anyId<'task'>()),
+    isUpdate: flag,
+  },
 );
 
 const nodeId = anyId<'node'>();

@@ -18,15 +18,19 @@ export function firstStartProblems(view: StoreView): Problem[] {
   const ofNodes = [...view.nodes.all()].flatMap(({ id: nodeId, firstStarts = [] }) =>
     firstStarts.flatMap((start) => (isCut(start) ? { ...start, nodeId } : [])),
   );
-  return [...ofVolumes, ...ofNodes.filter((cut) => isWanted(view, cut))].map((cut) => problemOf(view, cut));
+  return [...ofVolumes, ...ofNodes].filter((cut) => isProblem(view, cut)).map((cut) => problemOf(view, cut));
 }
 
-/** Nothing deletes a node's directory, so its problem ends when neither its service nor the stack's last deployment names it. */
-function isWanted(view: StoreView, cut: CutStart): boolean {
-  const { service = '', stack = '' } = cut;
+/**
+ * Nothing deletes a node's directory, so its problem ends when neither its service nor the stack's last deployment names it. That of
+ * an update ends with the rollback.
+ */
+function isProblem(view: StoreView, cut: CutStart): boolean {
+  const { service = '', stack = '', nodeId, isUpdate } = cut;
+  if (nodeId === undefined && !isUpdate) return true;
   const specs = [
     view.services.byName(service)?.spec ?? [],
-    view.deployments.byStack(stack).at(-1)?.spec.services ?? [],
+    isUpdate ? [] : (view.deployments.byStack(stack).at(-1)?.spec.services ?? []),
   ];
   return specs.flat().some((spec) => cutStartsOf(view, spec).some((each) => keyOf(each) === keyOf(cut)));
 }
@@ -48,7 +52,7 @@ function problemOf(view: StoreView, cut: CutStart): Problem {
     level: 'error',
     subject: { ...subject, project, ...(stack !== undefined && { stack }) },
     summary: cutText(view, cut),
-    cause: `no service starts with this data. ${waysOnText(cut)}`,
+    cause: `no ${cut.isUpdate ? 'new version' : 'service'} starts with this data. ${waysOnText(cut)}`,
     next: `shoal logs ${service}`,
     ...(sinceMs !== undefined && { sinceMs }),
   };

@@ -29,7 +29,7 @@ test('mount writes: a file at any depth counts, also one that was unpacked with 
     writeFileSync(join(top, '18/docker/rows'), '1');
     if (statSync(top).birthtimeMs > 0) utimesSync(join(top, '18/docker/rows'), 1, 1);
   };
-  t.deepEqual(await writesIn(fill, -HOUR_MS), [{ target: '/data', wasEmpty: true }]);
+  t.deepEqual(await writesIn(fill, -HOUR_MS), [{ target: '/data', wasEmpty: true, hasNewDirectory: true }]);
   t.deepEqual(await writesIn(fill, -HOUR_MS, { rw: false }), []);
   t.deepEqual(await writesIn(fill, -HOUR_MS, { subpath: '17' }), []);
 });
@@ -50,4 +50,12 @@ test('mount writes: a mount was empty if its older files have no content', async
   };
   t.deepEqual(await writesIn(beside('rows'), HOUR_MS), [{ target: '/data', wasEmpty: false }]);
   t.deepEqual(await writesIn(beside(''), HOUR_MS), [{ target: '/data', wasEmpty: true }]);
+});
+
+test('mount writes: a directory is new by its birth, not because its only file is', async (t) => {
+  const fill = (top: string): void => {
+    mkdirSync(join(top, 'pg_stat'));
+    writeLater(join(top, 'pg_stat/pgstat.stat'), '1');
+  };
+  t.deepEqual(await writesIn(fill, HOUR_MS), [{ target: '/data', wasEmpty: false }]);
 });
