@@ -1,5 +1,6 @@
 import { closeSync } from 'node:fs';
 import { inNewNetworkNamespace, rawSocket } from '../sys.ts';
+import { NetfilterSockets } from './netfilter-sockets.ts';
 import { netlinkMessage, uint16 } from './netlink.ts';
 import { errorIn, NETLINK_NETFILTER, openRequests } from './rtnetlink.ts';
 
@@ -27,34 +28,18 @@ export function nftablesMessage(
   return netlinkMessage((NFTABLES << 8) | type, flags, Buffer.from([family, 0, 0, 0]), attributes);
 }
 
-/**
- * Changes nftables tables in many network namespaces. Keeps its sockets open, because closing a socket soon after a
- * transaction waits for an RCU grace period of some 15 ms.
- */
-export class TableChanger implements Disposable {
-  readonly #sockets = new Map<string | undefined, number>();
-
+/** Changes nftables tables in many network namespaces. */
+export class TableChanger extends NetfilterSockets {
   /**
    * Runs messages in a namespace as one transaction. Returns the first error, if any. Calls for one namespace must not
    * overlap.
    */
   async change(netns: string | undefined, messages: readonly Buffer[]): Promise<string | undefined> {
-    const socket = this.#sockets.getOrInsertComputed(netns, () => openRequests(netns, NETLINK_NETFILTER));
+    const socket = this.socketIn(netns);
     rawSocket.setOption(socket, SOL_SOCKET, SO_SNDBUFFORCE, TRANSACTION_BYTES_MAX);
     // The kernel executes the transaction within the call, and may block there until another transaction ends.
     await rawSocket.sendAside(socket, Buffer.concat([limit(BATCH.BEGIN), ...messages, limit(BATCH.END)]));
     return resultOn(socket);
-  }
-
-  /** Closes the socket in a namespace. An open socket keeps its namespace alive. */
-  release(netns: string | undefined): void {
-    const socket = this.#sockets.get(netns);
-    this.#sockets.delete(netns);
-    if (socket !== undefined) closeSync(socket);
-  }
-
-  [Symbol.dispose](): void {
-    for (const netns of [...this.#sockets.keys()]) this.release(netns);
   }
 }
 

@@ -1,10 +1,9 @@
-import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { rawSocket, SyscallError } from '../sys.ts';
+import { NetfilterSockets } from './netfilter-sockets.ts';
 import { AF_INET, AF_INET6, attribute, attributesIn, cString, errnoIn, HEADER_BYTES } from './netlink.ts';
 import { splitMessages } from './netlink-listener.ts';
 import { nftablesMessage } from './nftables.ts';
-import { NETLINK_NETFILTER, openRequests } from './rtnetlink.ts';
 
 export interface SetName {
   readonly family: 'ip' | 'ip6';
@@ -27,13 +26,11 @@ const ATTRIBUTES_AT = HEADER_BYTES + 4;
 
 const datagram = Buffer.alloc(1 << 16);
 
-/** Reads the counters of nftables sets. Keeps its sockets open, for the same reason as `TableChanger`. */
-export class SetReader implements Disposable {
-  readonly #sockets = new Map<string | undefined, number>();
-
+/** Reads the counters of nftables sets. It has its own sockets, because a transaction may be under way on those of `TableChanger`. */
+export class SetReader extends NetfilterSockets {
   /** Returns the packets of each element, by its key in hexadecimal digits. A set that does not exist is empty. */
   counters(netns: string | undefined, { family, table, set }: SetName): Map<string, number> {
-    const socket = this.#sockets.getOrInsertComputed(netns, () => openRequests(netns, NETLINK_NETFILTER));
+    const socket = this.socketIn(netns);
     const names = [attribute(LIST.TABLE, cString(table)), attribute(LIST.SET, cString(set))];
     rawSocket.send(
       socket,
@@ -51,17 +48,6 @@ export class SetReader implements Disposable {
       splitMessages(datagram.subarray(0, length), take);
     if (errno !== 0 && errno !== constants.errno.ENOENT) throw new SyscallError('nftables dump', errno, set);
     return counters;
-  }
-
-  /** Closes the socket in a namespace. An open socket keeps its namespace alive. */
-  release(netns: string | undefined): void {
-    const socket = this.#sockets.get(netns);
-    this.#sockets.delete(netns);
-    if (socket !== undefined) closeSync(socket);
-  }
-
-  [Symbol.dispose](): void {
-    for (const netns of [...this.#sockets.keys()]) this.release(netns);
   }
 }
 
