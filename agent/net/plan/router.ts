@@ -9,7 +9,7 @@ import { ROUTER_DEVICE } from './node.ts';
 import { HALF_CLOSED_SETTING } from './published/timeouts.ts';
 import { zoneChains } from './reach/rules.ts';
 import { repeatedChain } from './repeated-chain.ts';
-import { routerRulesBase } from './rules/base.ts';
+import { routerRulesBase, routerRulesEntry } from './rules/base.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 
@@ -99,6 +99,6 @@ function routerTable(context: PlanContext, family: Family, gateway: string): str
   chain forward { type filter hook forward priority filter; policy accept;
     ${resetShut(context, family)}
     ct state invalid drop
-    goto zones
+    ${routerRulesEntry(context)}goto zones
   }${routerRulesBase(context, family)}${resetChains(context)}`;
 }

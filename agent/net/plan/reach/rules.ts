@@ -73,7 +73,7 @@ export function addressesOf(family: Family, addresses: readonly string[]): strin
 }
 
 /**
- * Returns the chain `zones`, which lets a packet from or to a container that is `apart` pass only within its zone. nftables cannot
+ * Returns the chain `zones`, which returns for a packet from or to a container that is `apart` only within its zone. nftables cannot
  * compare two lookups, so the mark carries the sender's zone. It is cleared, because it also selects routes.
  */
 export function zoneChains(context: PlanContext, family: TableFamily): string {
@@ -84,8 +84,8 @@ export function zoneChains(context: PlanContext, family: TableFamily): string {
   set in_zone { type mark . ${type}; }
   ${family === 'bridge' ? 'chain refuse { drop; }' : refuseChain(context)}
   chain zones {
-    ${from} != @apart ${to} != @apart accept
-    meta mark set ${from} map @zone_of meta mark . ${to} @in_zone meta mark set 0 accept
+    ${from} != @apart ${to} != @apart return
+    meta mark set ${from} map @zone_of meta mark . ${to} @in_zone meta mark set 0 return
     meta mark set 0 goto refuse
   }`;
 }

@@ -34,16 +34,20 @@ function commonPart(family: Family): string {
   chain refuse_from { jump note_from; goto refuse; }`;
 }
 
+/** Returns the rules that lead first packets from a router's chain `forward` to `routerRulesBase`. A hook of its own would slow every packet. */
+export function routerRulesEntry({ hasRules }: PlanContext): string {
+  if (!hasRules) return '';
+  return `${IS_SYN} goto rules
+    meta l4proto != tcp ct status & confirmed == 0 goto rules
+    `;
+}
+
 /** Returns the part of a router's table. It runs after DNAT, and so sees tasks instead of virtual addresses. */
 export function routerRulesBase({ hasRules }: PlanContext, family: Family): string {
   if (!hasRules) return '';
   return `${commonPart(family)}
-  chain rules_forward { type filter hook forward priority filter + 10; policy accept;
-    ${IS_SYN} goto rules
-    ct status confirmed accept
-    meta l4proto != tcp goto rules
-  }
   chain rules {
+    jump zones
     ${family === 'ip6' ? 'meta iifkind "veth" fib saddr . iif oif missing drop' : ''}
     ${family} saddr vmap @rules_to
     ${family} daddr vmap @rules_from
@@ -85,8 +89,12 @@ export function nodeRulesBase(context: PlanContext, family: Family): string {
   }
   chain rules_published {
     ${family === 'ip' ? 'ip daddr 127.0.0.0/8' : 'ip6 daddr ::1'} accept
-    fib daddr type local ${family} daddr . meta l4proto . th dport vmap @rules_ports_ip
-    fib daddr type local meta l4proto . th dport vmap @rules_ports
+    fib daddr type local goto rules_local
+    ${IF_JUDGED}
+  }
+  chain rules_local {
+    ${family} daddr . meta l4proto . th dport vmap @rules_ports_ip
+    meta l4proto . th dport vmap @rules_ports
     ${IF_JUDGED}
   }`;
 }
