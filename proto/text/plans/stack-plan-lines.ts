@@ -58,9 +58,9 @@ function portLine(plan: PortPlan): string {
   if (Mode === 'network') return `all ports of ${Service}: open in the network ${Network}`;
   const range = (first: number): string => (Count > 1 ? `${first}-${first + Count - 1}` : `${first}`);
   const name = PublishedPort ? `port ${range(PublishedPort)}/${Protocol}` : `a free ${Protocol} port`;
-  const clients = AllowFrom === undefined ? 'everyone' : AllowFrom.join(', ') || 'no client';
+  const listed = AllowFrom?.length ? `only ${AllowFrom.join(', ')}` : 'no client';
   const nodes = Mode === 'host' ? 'the nodes of its tasks' : 'every node';
-  return `${name}: open to ${clients} on ${nodes} (${Service}:${range(TargetPort)})`;
+  return `${name}: open on ${nodes} (${Service}:${range(TargetPort)}); ${AllowFrom ? listed : 'everyone'} may connect`;
 }
 
 function serviceLines({ Name, Action, Tasks }: ServicePlan, plan: StackPlanView): string[] {

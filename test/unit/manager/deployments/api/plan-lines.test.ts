@@ -55,7 +55,7 @@ test("plan lines: have the file's keys and units", async (t) => {
     '+ deploy.placement.preferences: spread: node.labels.zone',
     '+ deploy.resources.limits.memory: 512M',
     '+ deploy.resources.limits.cpus: 0.5',
-    'port 8080/tcp: open to everyone on every node (shop_web:80)',
+    'port 8080/tcp: open on every node (shop_web:80); everyone may connect',
     'volume shop_data: create on local-manager',
   ]);
 });
@@ -192,10 +192,10 @@ test('plan lines: name each port that is opened or gets other clients, and range
     ],
   );
   t.deepEqual(lines.filter((line) => line.includes(': open ')).sort(), [
-    'a free tcp port: open to everyone on the nodes of its tasks (shop_voice:53)',
+    'a free tcp port: open on the nodes of its tasks (shop_voice:53); everyone may connect',
     'all ports of shop_agent: open in the network host',
-    'port 5000-5002/udp: open to everyone on every node (shop_voice:6000-6002)',
-    'port 81/tcp: open to 192.0.2.0/24:80 on every node (shop_admin:80)',
-    'port 82/tcp: open to no client on every node (shop_admin:90)',
+    'port 5000-5002/udp: open on every node (shop_voice:6000-6002); everyone may connect',
+    'port 81/tcp: open on every node (shop_admin:80); only 192.0.2.0/24:80 may connect',
+    'port 82/tcp: open on every node (shop_admin:90); no client may connect',
   ]);
 });
