@@ -43,6 +43,7 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   if (unhealthyMsMax === 0 && !runsOnce && !hasComposeLifecycle(view, service)) return {};
   const isNotRestarted = lacksRestart(service, view.revision(service.id, task.specVersion)?.task);
   const starts = task.status.state < TaskState.Running;
+  const isNewVersion = starts && placesOf(view, task).some((place) => startsNewVersion(view, task, place));
   const mustListen = starts && followsCompose(service.spec) && !hasLateJoiner(view, service);
   const requiredPorts = mustListen
     ? [
@@ -57,7 +58,7 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
     lifecycle: {
       ...(unhealthyMsMax !== false && { unhealthyMsMax }),
       ...((starts ? isFirstWithData(view, task) : mayBeFilling(view, task)) && { isFirstStart: true }),
-      ...(placesOf(view, task).some((place) => startsNewVersion(view, task, place)) && {
+      ...(isNewVersion && {
         isNewVersion: true,
       }),
       ...(requiredPorts.length > 0 && { requiredPorts }),
