@@ -8,6 +8,7 @@ export const PROBLEM_KINDS = [
   'drain-blocked',
   'clear-text',
   'network-overlap',
+  'stale-rule',
   'disk-nearly-full',
   'unfinished-start',
   'too-few-tasks',

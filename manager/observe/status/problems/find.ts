@@ -20,7 +20,7 @@ import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
 import { lossProblems } from './losses.ts';
 import { missingBackupProblems } from './missing-backups.ts';
-import { overlapProblems } from './networks.ts';
+import { overlapProblems, staleRuleProblems } from './networks.ts';
 import {
   clearTextProblemOf,
   nodeProblems,
@@ -68,6 +68,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[...view.nodes.all()].flatMap((node) => drainProblemOf(counted, node) ?? []),
     ...[tunnelProblemOf(view) ?? clearTextProblemOf(view) ?? []].flat(),
     ...overlapProblems(view),
+    ...staleRuleProblems(view),
     ...restoredProblems(view),
     ...firstStartProblems(view),
     ...ofServices,

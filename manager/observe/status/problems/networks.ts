@@ -1,12 +1,13 @@
 import { formatSubnet, overlaps, parseSubnets } from '#proto/base/ip.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
-import type { Network } from '#proto/types/objects.ts';
+import type { Network, Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { followsCompose } from '#proto/types/settings/read.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
 import { allocatedSubnet, requestedSubnet, routesOfNodes } from '../../../allocator/networks.ts';
 import { routesAgainst } from '../../../allocator/pools.ts';
 import { isOverlay } from '../../../orchestrator/endpoints.ts';
+import { candidatesOf, namedServicesOf } from '../../../orchestrator/policy/network-rules.ts';
 import { stackOf } from '../../../orchestrator/stacks.ts';
 import type { StoreView } from '../../../store/view.ts';
 
@@ -31,6 +32,38 @@ export function overlapProblems(view: StoreView): Problem[] {
       },
     ];
   });
+}
+
+/** Returns a problem for each service whose network rules name one that is gone. Docker's API has no warnings for a removal. */
+export function staleRuleProblems(view: StoreView): Problem[] {
+  return [...view.services.all()].flatMap((service): Problem[] => {
+    const missing = missingNamesOf(view, service);
+    if (missing.length === 0) return [];
+    const [{ name }, stack, project] = [service.spec, stackOf(service), projectOf(view, 'service', service)];
+    return [
+      {
+        ...{ key: `stale-rule/${service.id}`, kind: 'stale-rule', level: 'warning' },
+        subject: { type: 'service', name, project, ...(stack !== undefined && { stack }) },
+        summary: `the network rules of service ${name} name a service that does not exist: ${missing.join(', ')}`,
+        cause:
+          'the next service with that name gets what the entry allows: remove the entry, or create the service again',
+        next: `docker service inspect --pretty ${name}`,
+      },
+    ];
+  });
+}
+
+/** A deployment creates services one after the other, and a preview has the labels of production. */
+function missingNamesOf(view: StoreView, service: Service): string[] {
+  const names = service.pendingDelete ? [] : namedServicesOf(service.spec);
+  const stack = stackOf(service) ?? '';
+  if (
+    names.length === 0 ||
+    view.deployments.unfinishedOf(stack).length > 0 ||
+    view.stacks.get(stack)?.preview
+  )
+    return [];
+  return names.filter((name) => !candidatesOf(service.spec, name).some((each) => view.services.byName(each)));
 }
 
 function subjectOf(view: StoreView, network: Network): Problem['subject'] {
