@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, renameSync, writeFileSync } from 'node:fs';
 import { readFile, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { maybeParseJson } from '#proto/base/json.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { SERVICE_ID_LABEL, TASK_LABEL } from '#proto/types/specs.ts';
 import type { Container } from '../../../core/containers/container.ts';
@@ -61,9 +62,10 @@ function recordsOn(disk: Pick<VolumeDisk, 'dataPath'>): SourceRecords {
   const pathOf = (volume: string): string => join(dirname(disk.dataPath(volume)), 'log-source.json');
   return {
     has: (volume) => existsSync(pathOf(volume)),
+    // A damaged record must not keep the server from starting. The row has its term and its setup, too.
     read: async (volume) =>
       existsSync(pathOf(volume))
-        ? (JSON.parse(await readFile(pathOf(volume), 'utf8')) as SourceRecord)
+        ? (maybeParseJson(await readFile(pathOf(volume), 'utf8')) as SourceRecord | undefined)
         : undefined,
     write: (volume, record) => replaceFile(pathOf(volume), `${JSON.stringify(record)}\n`),
     remove: (volume) => removeFile(pathOf(volume)),

@@ -89,7 +89,7 @@ export class ServerWatch implements Disposable {
   /** Looks at the server, and changes what is due. Returns the time until the next step. Never rejects. */
   async step(goal: WatchGoal): Promise<number> {
     const { task } = this.#modules;
-    if (task.pauses() === undefined) return STEP_MS;
+    if (this.#notePause()) return STEP_MS;
     // The label has just been added, so the task is about to be replaced.
     if (goal.chain && !task.hasSetting && !this.#modules.record().isTouched)
       return this.#fail(NOT_LABELLED, goal);
@@ -131,6 +131,13 @@ export class ServerWatch implements Disposable {
       this.#modules.log.debug('cannot watch a database, retrying', { volume: this.#opts.volume, reason });
     this.#view = { ...this.#view, seen: undefined, pace: undefined, failure: { ms, reason } };
     return isClaimed ? STEP_MS : Math.min(RETRY_MS_MAX, STEP_MS + ms / 10);
+  }
+
+  /** Returns whether the task is paused. The count of pauses leaves out those of `docker pause`. */
+  #notePause(): boolean {
+    const isPaused = this.#modules.task.pauses() === undefined;
+    if (isPaused) this.#last = { ...this.#last, pauses: undefined };
+    return isPaused;
   }
 
   /** Returns the time since the last call; 0 if the task was paused meanwhile. */
@@ -232,11 +239,11 @@ export class ServerWatch implements Disposable {
 
   /** Rejects if the server does not respond in time, or the watch ends. */
   async #bounded<T>(work: Promise<T>): Promise<T> {
-    const { clock, task } = this.#modules;
+    const { clock } = this.#modules;
     const late = new AbortController();
     let leftMs = RESPONSE_MS_MAX;
     const tick = (): void => {
-      if (task.pauses() !== undefined) leftMs -= STEP_MS;
+      if (!this.#notePause()) leftMs -= STEP_MS;
       if (leftMs > 0) cancel = clock.timer(STEP_MS, tick);
       else
         late.abort(

@@ -10,7 +10,7 @@ export interface DatabaseTask {
   /** It was started with the label, so it sees the setting that makes commits wait. */
   readonly hasSetting: boolean;
   readonly mounts: readonly TaskMount[];
-  /** Returns a number that grows with each pause; undefined during one. */
+  /** Returns a number that grows with each pause for a copy; undefined during any pause. */
   pauses(): number | undefined;
   /** Writes the setting, which the server reads at its start or at a reload. Without a chain, commits do not wait. */
   setWaiting(chainId: string | undefined): void;

@@ -1,4 +1,5 @@
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
+import { LogSources } from '#agent/volumes/database/source/log-sources.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { StepRunners } from '#agent/volumes/step-run.ts';
 import type { StepJob, StepRunner } from '#agent/volumes/step-runner.ts';
@@ -19,12 +20,14 @@ import {
   operationOf,
   volumeOf,
 } from '#test/support/volumes/assigned-volumes.ts';
+import { FakeDatabases } from '#test/support/volumes/fake-databases.ts';
 import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
 
 /** The volumes and the worker of one node, on a disk in memory and a virtual clock. */
 export class NodeLab implements AsyncDisposable {
   readonly clock = new VirtualClock();
   readonly disk = new MemoryDisk();
+  readonly databases = new FakeDatabases();
   readonly executor = new MockExecutor(DESCRIPTION, { clock: this.clock });
   /** The reports that a manager has accepted. */
   readonly reports: (readonly ReportedVolume[])[] = [];
@@ -98,17 +101,25 @@ export class NodeLab implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#daemon.worker[Symbol.asyncDispose]();
     await this.#daemon.volumes[Symbol.asyncDispose]();
+    await this.#daemon.sources[Symbol.asyncDispose]();
   }
 
-  #start(): { volumes: NodeVolumes; worker: Worker } {
+  #start(): { volumes: NodeVolumes; sources: LogSources; worker: Worker } {
     const { clock, disk, executor } = this;
     const run = (job: StepJob): ReturnType<StepRunner> => {
       this.work.push(`${job.operation.kind} ${job.operation.step}`);
       return this.runner(job);
     };
     const runners = Object.fromEntries(Object.keys(STEPS).map((step) => [step, run])) as StepRunners;
+    const shared = { disk, clock, random: seededRandom(1), log: nullLog };
+    const sources = new LogSources({
+      ...shared,
+      ...this.databases.modules,
+      onChange: () => volumes.announce(),
+    });
     const volumes: NodeVolumes = new NodeVolumes({
-      ...{ disk, clock, random: seededRandom(1), log: nullLog },
+      ...shared,
+      sources,
       runners,
       containers: {
         restart: async (id) => void this.containerActions.push(`restart ${id}`),
@@ -125,7 +136,7 @@ export class NodeLab implements AsyncDisposable {
       },
       stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
     });
-    const gate = new VolumeGate({ volumes });
+    const gate = new VolumeGate({ volumes, sources });
     const records = {
       all: () => [...this.#records.values()],
       put: (record: TaskRecord) => void this.#records.set(record.task.id, record),
@@ -141,6 +152,6 @@ export class NodeLab implements AsyncDisposable {
       report: () => undefined,
     });
     worker.resume();
-    return { volumes, worker };
+    return { volumes, sources, worker };
   }
 }
