@@ -86,6 +86,7 @@ export class ContainerController implements TaskController {
   readonly #modules: ContainerControllerModules;
   #lifecycle: TaskLifecycle | undefined;
   #startsClosed = false;
+  #folder: MemoryInputs['folder'];
   /** A user may remove the container by force, and its writes must be found all the same. */
   #started: ContainerSummary | undefined;
   readonly #hasLifecycle = Promise.withResolvers<void>();
@@ -268,6 +269,7 @@ export class ContainerController implements TaskController {
       files: files.of(this.#context),
       variables: files.variablesOf(this.#context),
       isClosed: this.#startsClosed,
+      folder: this.#folder,
       lease: () => leases?.leaseOf(task.id),
       ...(hasSocket && sockets && { serveSocket: (folder: string) => sockets.serve(task.id, folder) }),
     };
@@ -355,6 +357,10 @@ export class ContainerController implements TaskController {
 
   startClosed(): void {
     this.#startsClosed = true;
+  }
+
+  startWith(folder: MemoryInputs['folder']): void {
+    this.#folder = folder;
   }
 
   setPreStop(label: string): void {
