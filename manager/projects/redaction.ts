@@ -44,8 +44,9 @@ function newRedactions(key: string) {
     }),
     restoreTestWithLog,
     restoreTest: once((row: RestoreTest): RestoreTest => {
-      const { last, ...rest } = restoreTestWithLog(row);
-      return { ...rest, ...(last && { last: { ...last, logLines: [] } }) };
+      const { last, lastCopy, ...rest } = restoreTestWithLog(row);
+      const copy = lastCopy && { lastCopy: { ...lastCopy, logLines: [] } };
+      return { ...rest, ...(last && { last: { ...last, logLines: [] } }), ...copy };
     }),
   };
 }
@@ -116,9 +117,14 @@ function volumeOf(key: string, row: Volume): Volume {
 
 function restoreTestOf(key: string, row: RestoreTest): RestoreTest {
   const mark = marksOf(key, `stack ${row.id}`);
-  const { run, last } = row;
+  const { run, last, lastCopy } = row;
   const checks = run?.checks.map((check) => ({ ...check, command: hiddenText(check.command, mark) })) ?? [];
-  return { ...row, ...(run && { run: { ...run, checks } }), ...(last && { last: withHiddenError(last) }) };
+  return {
+    ...row,
+    ...(run && { run: { ...run, checks } }),
+    ...(last && { last: withHiddenError(last) }),
+    ...(lastCopy && { lastCopy: withHiddenError(lastCopy) }),
+  };
 }
 
 /** Returns the cluster without what lets a node join it, sign certificates or unlock a manager. */

@@ -1,10 +1,9 @@
-import type { RestoreTestRequest } from '#proto/api/restore-tests.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { refused } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store } from '../store/view.ts';
-import { checkTestable, newRun, putTest, updateOf } from './plan/requests.ts';
+import { checkTestable, newRun, putTest, type RunRequest, updateOf } from './plan/requests.ts';
 
 interface RestoreTestsModules {
   readonly store: Pick<Store, 'view' | 'update'>;
@@ -20,12 +19,13 @@ export class RestoreTests {
     this.#modules = modules;
   }
 
-  start(stack: string, request: RestoreTestRequest): Promise<string> {
+  start(stack: string, request: RunRequest): Promise<string> {
     const { store, clock, random } = this.#modules;
     return retryOutOfSequence(async () => {
       const view = store.view();
       const row = view.restoreTests.get(stack);
-      if (request.ID && [row?.run?.id, row?.last?.id].includes(request.ID)) return request.ID;
+      if (request.ID && [row?.run?.id, row?.last?.id, row?.lastCopy?.id].includes(request.ID))
+        return request.ID;
       checkTestable({ view, stack });
       const run = newRun({ view, stack }, request, { random, nowMs: Math.floor(clock.wallMs()) });
       await store.update(updateOf({ view, stack }, [putTest({ ...row, id: stack, run })]));

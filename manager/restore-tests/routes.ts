@@ -1,6 +1,11 @@
-import type { RestoreTestRequest, RestoreTestResult, RestoreTestView } from '#proto/api/restore-tests.ts';
+import type {
+  RestoredCopyRequest,
+  RestoreTestRequest,
+  RestoreTestResult,
+  RestoreTestView,
+} from '#proto/api/restore-tests.ts';
 import { implement } from '#proto/api/routes.ts';
-import { decodeBody, givenTextField, objectField } from '#proto/api/specs/fields.ts';
+import { decodeBody, givenTextField, objectField, withDefault } from '#proto/api/specs/fields.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
@@ -21,27 +26,40 @@ const requestBody = objectField<RestoreTestRequest, RestoreTestRequest>({
   Timeout: ['Timeout', givenTextField],
 });
 
+const copyBody = objectField<RestoredCopyRequest, RestoredCopyRequest>({
+  ID: ['ID', givenTextField],
+  Timeout: ['Timeout', givenTextField],
+  As: ['As', withDefault(givenTextField, '')],
+  At: ['At', givenTextField],
+});
+
 export function restoreTestRoutes({ reads, writes }: Handlers<TestManager>): Route[] {
   const show = reads((view, { ref }) => json(testView(view.restoreTests.get(ref))));
   const start = writes(async ({ control }, request) => {
     const body = decodeBody(requestBody, await request.json<unknown>());
     return json({ ID: await control.restoreTests.start(request.ref, body) });
   });
+  const copy = writes(async ({ control }, request) => {
+    const body = decodeBody(copyBody, await request.json<unknown>());
+    return json({ ID: await control.restoreTests.start(request.ref, body) });
+  });
   const cancel = writes(async ({ control }, { ref }) => json({ ID: await control.restoreTests.cancel(ref) }));
   return [
     implement('GET /shoal/stacks/{name}/restore-test', show),
     implement('POST /shoal/stacks/{name}/restore-test', start),
+    implement('POST /shoal/stacks/{name}/restored-copy', copy),
     implement('DELETE /shoal/stacks/{name}/restore-test', cancel),
   ];
 }
 
 function testView(row: RestoreTest | undefined): RestoreTestView {
-  const { run, last, lastSuccess } = row ?? {};
+  const { run, last, lastSuccess, lastCopy } = row ?? {};
   const nextAtMs = nextTestAtMs(row);
   return {
     ...(run && { Running: { ID: run.id, Stage: run.stage, TemporaryStack: run.copy } }),
     ...(last && { Last: resultView(last) }),
     ...(lastSuccess && verdictOfTest(lastSuccess) === 'passed' && { LastSuccess: resultView(lastSuccess) }),
+    ...(lastCopy && { LastCopy: resultView(lastCopy) }),
     ...(Number.isFinite(nextAtMs) && { NextAt: timestamp(nextAtMs) }),
   };
 }

@@ -6,9 +6,10 @@ import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import { refuseReadOnly } from '#proto/types/trial.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { RUNS_PER_NODE_MAX, type StorageRun } from '#proto/types/volumes/connections.ts';
-import { repositoryOfVolume } from '#proto/types/volumes/repository.ts';
+import { repositoryAccessOf, repositoryOfVolume } from '#proto/types/volumes/repository.ts';
 import { leaseHolderOf } from '#proto/types/volumes/rules.ts';
 import { freshView, type Handlers, handlersOf } from '../api/handlers.ts';
 import { changeOnLeader } from '../api/leader-change.ts';
@@ -112,10 +113,15 @@ function memberOf({ nodes }: StoreView, { peer }: CallInfo): NodeId {
 }
 
 function repositoryFor(view: StoreView, nodeId: NodeId, name: string): RepositoryAccess {
-  const operation = view.volumes.get(name)?.operation;
+  const volume = view.volumes.get(name);
+  const operation = volume?.operation;
   if (operation?.nodeId === nodeId && (operation.kind === 'backup' || operation.kind === 'restore')) {
     const hostname = writerHostnameOf(view, name);
     return { ...repositoryOfVolume(view, name), ...(hostname && { hostname }) };
+  }
+  if (volume?.log && [volume.log.chain, ...volume.log.copies].some((each) => each?.nodeId === nodeId)) {
+    refuseReadOnly(view.cluster);
+    return repositoryAccessOf(view, volume.labels);
   }
   throw new ShoalError('FORBIDDEN', `node ${nodeId} runs no backup or restore of volume ${name}`);
 }

@@ -12,6 +12,13 @@ export interface RestoreTestRequest {
   readonly Timeout?: string;
 }
 
+export interface RestoredCopyRequest extends Pick<RestoreTestRequest, 'ID' | 'Timeout'> {
+  /** The name of the new stack. */
+  readonly As: string;
+  /** As in the plan of a restore. */
+  readonly At?: string;
+}
+
 export interface RestoreTestResult {
   readonly ID: string;
   /** `unchecked`: the services have started, but the test had no check. */
@@ -19,7 +26,7 @@ export interface RestoreTestResult {
   readonly EndedAt: string;
   /** In nanoseconds, from reading the repository to the end of the check. */
   readonly Duration: number;
-  /** The time of the backups; absent if the test has failed before their download. */
+  /** The time of the backups, or that to which a log was replayed; absent if the test has failed before their download. */
   readonly Moment?: string;
   readonly Volumes: readonly string[];
   /** What the test has left out. */
@@ -35,6 +42,8 @@ export interface RestoreTestView {
   readonly Last?: RestoreTestResult;
   /** The last test that has passed. */
   readonly LastSuccess?: RestoreTestResult;
+  /** The last restore into a stack that stays. It has succeeded unless it has an `Error`. */
+  readonly LastCopy?: RestoreTestResult;
   readonly NextAt?: string;
 }
 
@@ -44,6 +53,11 @@ export const RESTORE_TEST_ROUTES = {
   /** Has the leader restore the newest backups of a stack into a temporary stack, check that, and remove it. */
   'POST /shoal/stacks/{name}/restore-test': operation<{
     body: RestoreTestRequest;
+    reply: { readonly ID: string };
+  }>('deploy'),
+  /** Has the leader restore a stack into an isolated copy that keeps running. It is shown and cancelled like a restore test. */
+  'POST /shoal/stacks/{name}/restored-copy': operation<{
+    body: RestoredCopyRequest;
     reply: { readonly ID: string };
   }>('deploy'),
   /** Cancels the restore test of a stack. The leader then removes the temporary stack. */

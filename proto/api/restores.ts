@@ -7,8 +7,10 @@ import type { BackupView, StartedView } from './volumes.ts';
 export interface RestoreWish {
   readonly Stack?: string;
   readonly Volumes?: readonly string[];
-  /** Takes the newest moment up to this time, in RFC 3339; by default the newest of all. */
+  /** Takes the newest moment up to this time, in RFC 3339; by default the newest of all. A database returns to this very time. */
   readonly At?: string;
+  /** Takes the newest moment, and applies all archived log to the databases. */
+  readonly WholeLog?: boolean;
   /** Takes the moment of this backup of the first volume. */
   readonly BackupID?: string;
   /** Leaves the other volumes of the pause as they are. */
@@ -30,11 +32,22 @@ export interface RestoreSource {
   readonly LossID?: number;
   /** The name of a new volume that gets the backup. */
   readonly As?: string;
+  /** Applies the archived log of a database to the backup. */
+  readonly Replay?: RestoreReplay;
+}
+
+export interface RestoreReplay {
+  /** The volume with the label `shoal.volume.database`. */
+  readonly Database: string;
+  /** Later commits are left out; by default none. */
+  readonly Until?: string;
 }
 
 export interface PlannedRestore extends RestoreSource {
   /** When the files were saved or set aside. */
   readonly At: string;
+  /** With `Replay`: the database gets all commits up to this time. */
+  readonly ReplayedAt?: string;
   readonly Origin: BackupView['Origin'];
   /** The files were read while tasks wrote to them. */
   readonly Live?: boolean;
@@ -70,12 +83,23 @@ export interface MomentView {
   readonly Missing: readonly string[];
 }
 
+/** The database in a volume can be restored to each second of this period. */
+export interface RangeView {
+  readonly Volume: string;
+  readonly From: string;
+  readonly Until: string;
+}
+
+export interface StackBackupsView {
+  readonly Moments: readonly MomentView[];
+  /** Absent if no volume has an archived log. */
+  readonly Ranges?: readonly RangeView[];
+}
+
 export const RESTORE_ROUTES = {
   /** Lists the last 500 moments to which the volumes of a stack can be restored, the oldest first. */
-  'GET /shoal/stacks/{name}/backups': operation<{ reply: { readonly Moments: readonly MomentView[] } }>(
-    'view',
-  ),
-  /** Chooses the backups for a restore, and says what they would replace. Changes nothing. */
+  'GET /shoal/stacks/{name}/backups': operation<{ reply: StackBackupsView }>('view'),
+  /** Chooses the backups for a restore, and says what they would replace. Changes no data, but may upload the newest log of a database. */
   'POST /shoal/restores/plan': operation<{ body: RestoreWish; reply: RestorePlan }>('deploy'),
   /** Begins to restore exactly these volumes in one operation. No task starts with only some of them. */
   'POST /shoal/restores': operation<{

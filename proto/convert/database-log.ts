@@ -58,7 +58,16 @@ export const logSource = messageConverter<types.LogSource, wire.LogSource>('sour
   isClean: optional(flag),
 });
 
+const archive = messageConverter<types.LogArchive, wire.LogArchive>('archive of a log', {
+  sinceMs: uint64,
+  untilMs: uint64,
+  uploadedUntilMs: uint64,
+  error: optional(text),
+  hasDropped: optional(flag),
+});
+
 const COPY_FIELDS = {
+  archive: optional(archive),
   chainId: text,
   isBroken: optional(flag),
   error: optional(text),
@@ -83,6 +92,7 @@ export const databaseLog = since(
     claim,
     source: optional(logSource),
     copies: list(copyOfNode),
+    lastBase: optional(messageConverter('last base of a log', { chainId: text, beganAtMs: uint64 })),
   }),
 );
 
@@ -91,6 +101,31 @@ export const logServer = messageConverter<types.LogServer, wire.LogServer>('serv
   networkId: id<NetworkId>(),
   address: text,
 });
+
+const baseMount = messageConverter<types.BaseMount, wire.BaseMount>('mount of a database', {
+  volume: text,
+  target: text,
+  subpath: optional(text),
+});
+
+export const logBase = since(
+  NEED,
+  messageConverter<types.LogBase, wire.LogBase>('base of a log', {
+    kind: word<types.DatabaseKind>('database', { postgres: true }),
+    chainId: text,
+    image: text,
+    dataPath: text,
+    mounts: list(baseMount),
+  }),
+);
+
+export const logTarget = since(
+  NEED,
+  messageConverter<types.LogTarget, wire.LogTarget>('target of a replay', {
+    database: optional(text),
+    untilMs: optional(uint64),
+  }),
+);
 
 export const logReplay = since(
   NEED,

@@ -2,8 +2,9 @@ import type * as wire from '../gen/shoal.ts';
 import type { RestoreTest, TestResult, TestRun, TestStage } from '../types/volumes/restore-test.ts';
 import { TEST_STAGES } from '../types/volumes/restore-test.ts';
 import { rowConverter } from './common.ts';
-import { flag, list, messageConverter, optional, text, uint64, word } from './shape.ts';
+import { flag, list, messageConverter, optional, since, text, uint64, word } from './shape.ts';
 
+const COPY = { release: '0.7.0', what: 'a restore beside its stack' } as const;
 const COMMON = { id: text, momentAtMs: optional(uint64), volumes: list(text), warnings: list(text) };
 
 const run = messageConverter<TestRun, wire.RestoreTestRun>('run of a restore test', {
@@ -15,6 +16,8 @@ const run = messageConverter<TestRun, wire.RestoreTestRun>('run of a restore tes
   timeoutMs: uint64,
   checks: list(messageConverter('check', { command: text, service: text })),
   isConfined: optional(flag),
+  isKept: optional(since(COPY, flag)),
+  untilMs: optional(since(COPY, uint64)),
 });
 
 const result = messageConverter<TestResult, wire.RestoreTestResult>('result of a restore test', {
@@ -32,4 +35,5 @@ export const restoreTest = rowConverter<RestoreTest, wire.RestoreTest>('restore 
   run: optional(run),
   last: optional(result),
   lastSuccess: optional(result),
+  lastCopy: optional(since(COPY, result)),
 });

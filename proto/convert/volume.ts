@@ -13,7 +13,7 @@ import type * as types from '../types/volumes/volume.ts';
 import { backup, line, mark, stamp } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
-import { databaseLog, logCopy, logReplay, logServer, logSource } from './database-log.ts';
+import { databaseLog, logBase, logCopy, logReplay, logServer, logSource, logTarget } from './database-log.ts';
 import { firstStart } from './first-start.ts';
 import type { Converter } from './shape.ts';
 import {
@@ -257,6 +257,8 @@ const OPERATION_FIELDS = {
   pausesWith: optional(optionalList(text)),
   standby: optional(standby),
   replay: optional(logReplay),
+  base: optional(logBase),
+  logTarget: optional(logTarget),
 };
 
 const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volume', {

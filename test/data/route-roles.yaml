@@ -150,6 +150,7 @@ deployer:
   - POST /shoal/restores
   - POST /shoal/restores/plan
   - POST /shoal/stacks/{name}/restore-test
+  - POST /shoal/stacks/{name}/restored-copy
   - DELETE /shoal/stacks/{name}/restore-test
   - DELETE /shoal/volumes/{name}
   - POST /shoal/volumes/{name}/acknowledge

@@ -41,6 +41,7 @@ durations:
   - alertReceiver.intervalMs
   - deployment.spec.observeMs
   - restoreTest.last.tookMs
+  - restoreTest.lastCopy.tookMs
   - restoreTest.lastSuccess.tookMs
   - restoreTest.run.timeoutMs
   - ssoProvider.loginMs
@@ -77,6 +78,13 @@ of repositories and nodes, which have their own clocks:
   - volume.copies.asides.untilMs
   - volume.lastBackup.atMs
   - cluster.backup.last.mark.atMs
+  - volume.log.copies.archive.sinceMs
+  - volume.log.copies.archive.untilMs
+  - volume.log.copies.archive.uploadedUntilMs
+  - volume.log.lastBase.beganAtMs
+  - volume.operation.logTarget.untilMs
+  - restoreTest.run.untilMs
+  - restoreTest.lastCopy.momentAtMs
   - volume.mark.atMs
   - volume.copies.asides.mark.atMs
   - volume.copies.folder.mark.atMs
@@ -120,6 +128,7 @@ records, and delays that may come early or late once:
   - issuer.failure.retryAtMs
   - network.encryption.rotatedAtMs
   - restoreTest.last.endedAtMs
+  - restoreTest.lastCopy.endedAtMs
   - restoreTest.lastSuccess.endedAtMs
   - revision.createdAtMs
   - revision.updatedAtMs

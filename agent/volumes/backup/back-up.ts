@@ -24,6 +24,9 @@ export interface BackupModules {
 
 /** Each restic takes about 100 MB and all processors, and volumes often share their schedule. */
 const RESTICS_MAX = 2;
+/** In a restored database, the slot of a follower that never returns would keep all log. */
+const FOLLOWER_SLOTS = 'pg_replslot/shoal_*';
+
 /** Returns the runners of the steps that only backups have. */
 export function backupRunners(modules: BackupModules): Record<'prepare' | 'upload', StepRunner> {
   const uploads = new Limiter(RESTICS_MAX);
@@ -58,14 +61,16 @@ function subjectOfJob(
     ...(group && { moment: { beganAtMs: Math.floor(startedAtMs), volumes: group } }),
     ...(volumesElsewhere && { volumesElsewhere }),
     ...(hostname && { hostname }),
+    ...(operation.base && { base: operation.base }),
     // A comma would begin another tag.
     ...(stack && /^[\w.-]+$/.test(stack) && { stack }),
   };
 }
 
 /** The tasks see a directory of a project without the level FILES. Patterns that name that level keep working. */
-function excludesOf({ settings }: AssignedVolume): readonly string[] {
+function excludesOf({ settings, log }: AssignedVolume): readonly string[] {
   const { backupExcludes = [], folder } = volumeSettingsOf({ labels: settings });
+  if (log !== undefined) return [...backupExcludes, FOLLOWER_SLOTS];
   if (folder === undefined) return backupExcludes;
   return backupExcludes.map((pattern) =>
     pattern.startsWith(`/${FILES}/`)

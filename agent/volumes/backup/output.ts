@@ -1,6 +1,8 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { type StoredBackup, subjectOf } from '#proto/types/volumes/backups.ts';
+import { batchOf } from '#proto/types/volumes/log-archive.ts';
+import type { StoredBatch } from '#proto/types/volumes/stored-backup.ts';
 
 /* Reads what restic writes with --json (https://restic.readthedocs.io/en/stable/075_scripting.html). */
 
@@ -31,6 +33,16 @@ function isSnapshot(value: unknown): value is Snapshot {
 /** Returns the snapshots that are Shoal's backups, the oldest first. */
 export function backupsIn(snapshots: readonly unknown[]): StoredBackup[] {
   return snapshots.flatMap(backupOf).sort((a, b) => a.atMs - b.atMs);
+}
+
+/** Returns the snapshots that have the logs of databases, the oldest first. */
+export function batchesIn(snapshots: readonly Snapshot[]): StoredBatch[] {
+  const batches = snapshots.flatMap(({ id, time, tags }) => {
+    const batch = Array.isArray(tags) ? batchOf(tags.filter((tag) => typeof tag === 'string')) : undefined;
+    const atMs = typeof time === 'string' ? Date.parse(time) : Number.NaN;
+    return batch && !Number.isNaN(atMs) ? { ...batch, id: id.slice(0, SHORT_ID_CHARS), atMs } : [];
+  });
+  return batches.sort((a, b) => a.atMs - b.atMs);
 }
 
 /** Returns the backups that `restic forget` would delete. */

@@ -1,5 +1,6 @@
 import { retry } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -8,6 +9,8 @@ import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { RepositoryFindings } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, type StoredBackup, tagsOf } from '#proto/types/volumes/backups.ts';
 import { type Writer, writerOf } from '#proto/types/volumes/lines.ts';
+import { supersededOf, tagsOfBatch } from '#proto/types/volumes/log-archive.ts';
+import type { LogBatch } from '#proto/types/volumes/stored-backup.ts';
 import type { VolumeBackup } from '#proto/types/volumes/volume.ts';
 import type { StepJob } from '../step-runner.ts';
 import { Connections } from './connections.ts';
@@ -27,7 +30,7 @@ import {
   type ResticOpts,
 } from './restic.ts';
 import { Retentions } from './retention.ts';
-import { listBackups } from './snapshots.ts';
+import { listRepository } from './snapshots.ts';
 
 export interface RepositoriesModules extends Omit<ResticModules, 'connections'> {
   readonly clock: Clock;
@@ -59,6 +62,8 @@ export interface RestoreRequest {
 const FOLDER_PATH = '/data';
 const FILE_NAME = 'managers.backup';
 const RESTORE_PATH = '/restore';
+/** Longer than a prune takes. */
+const BATCH_LOCK_WAIT_MS_MAX = 10 * MINUTE_MS;
 const ATTEMPTS_MAX = 3;
 const RESTORES_HOLES_SINCE = 15;
 
@@ -88,9 +93,8 @@ export class Repositories implements AsyncDisposable {
   /** Returns the backups of all clusters, the oldest first; none if the repository is yet to be created. */
   async list(access: RepositoryAccess, signal: AbortSignal): Promise<StoredBackup[]> {
     try {
-      return await repeatAfterPrune(() =>
-        listBackups(access, this.#modules.restic, { patience: BRIEF, signal }),
-      );
+      const how = { patience: BRIEF, signal };
+      return (await repeatAfterPrune(() => listRepository(access, this.#modules.restic, how))).backups;
     } catch (error) {
       if (!hasFailed(error, 'missing')) throw error;
       checkMayBeNew(access, this.#hostname);
@@ -116,6 +120,32 @@ export class Repositories implements AsyncDisposable {
     return { ...backup, ...retained, repository: access.repository, ...(warning && { warning }) };
   }
 
+  /** Writes a snapshot of a folder with all files of a batch of a database's log. It reads only the files that have changed. */
+  async saveBatch(access: Credentials, batch: LogBatch, source: string, signal: AbortSignal): Promise<void> {
+    // A new hard link changes the ctime of its file.
+    const options = [
+      '--ignore-ctime',
+      `--host=log-${batch.volume}-${batch.chainId}`,
+      `--tag=${tagsOfBatch(batch).join(',')}`,
+    ];
+    const call = {
+      args: ['backup', '--json', ...options, FOLDER_PATH],
+      mounts: [{ source, target: FOLDER_PATH }],
+    };
+    const save = (): Promise<VolumeBackup> => this.#saveOnce(access, { ...call, patience: PATIENT, signal });
+    await whenUnlocked(access, save, { waitMsMax: BATCH_LOCK_WAIT_MS_MAX, signal }, this.#modules);
+  }
+
+  /** Deletes the snapshots of a volume's log that later ones have replaced. The next prune frees their room. */
+  async forgetSuperseded(access: RepositoryAccess, volume: string, signal: AbortSignal): Promise<void> {
+    const { restic } = this.#modules;
+    const { batches } = await listRepository(access, restic, { patience: PATIENT, signal });
+    const ids = supersededOf(batches, { ...access, volume }).map(({ id }) => id);
+    const call = { args: ['forget', '--quiet', ...ids], patience: PATIENT, signal };
+    if (ids.length > 0)
+      await whenUnlocked(access, () => restic.call(access, call), { waitMsMax: 0, signal }, this.#modules);
+  }
+
   /** See `verify` in damage.ts. */
   verify(access: RepositoryAccess, part: DataPart, signal: AbortSignal): Promise<RepositoryFindings> {
     return verify(access, part, this.#modules, signal);
@@ -126,7 +156,12 @@ export class Repositories implements AsyncDisposable {
     for (let lostBefore = 0; ;) {
       const backup = await repeatWhile(
         (error) => hasFailed(error, 'incomplete'),
-        () => this.#whenUnlocked(access, () => this.#saveOnce(access, subject, request), signal),
+        () =>
+          this.#whenUnlocked(
+            access,
+            () => this.#saveOnce(access, backupCallOf(subject, request), request.onProgress),
+            signal,
+          ),
       );
       const lost = await countLostFiles(access, this.#modules, signal);
       const warning = `the repository had lost ${lostBefore} of its files: this backup is whole, but older ones may lack data`;
@@ -141,7 +176,11 @@ export class Repositories implements AsyncDisposable {
     }
   }
 
-  async #saveOnce(access: Credentials, subject: BackupSubject, request: SaveRequest): Promise<VolumeBackup> {
+  async #saveOnce(
+    access: Credentials,
+    call: Call,
+    onProgress?: SaveRequest['onProgress'],
+  ): Promise<VolumeBackup> {
     const atMs = Math.floor(this.#modules.clock.wallMs());
     const seen: { written?: VolumeBackup; work?: number } = {};
     const onLine = (text: string): boolean => {
@@ -149,14 +188,14 @@ export class Repositories implements AsyncDisposable {
       if (line?.kind === 'summary') seen.written = { id: line.id, sizeBytes: line.sizeBytes, atMs };
       if (line?.kind !== 'status' || seen.work === line.copiedBytes + line.files) return false;
       seen.work = line.copiedBytes + line.files;
-      request.onProgress?.({ copiedBytes: line.copiedBytes, totalBytes: line.totalBytes });
+      onProgress?.({ copiedBytes: line.copiedBytes, totalBytes: line.totalBytes });
       return true;
     };
     try {
-      await this.#modules.restic.call(access, { ...backupCallOf(subject, request), onLine });
+      await this.#modules.restic.call(access, { ...call, onLine });
     } catch (error) {
       if (seen.written && hasFailed(error, 'incomplete'))
-        await this.#discard(access, seen.written.id, request.signal);
+        await this.#discard(access, seen.written.id, call.signal);
       throw error;
     }
     if (seen.written === undefined) throw unexpected('backup');

@@ -4,13 +4,14 @@ import type { Retention } from '#proto/types/settings/backup-types.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, deletableOf, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { isSameLine } from '#proto/types/volumes/lines.ts';
+import { expiredBatchesOf } from '#proto/types/volumes/log-archive.ts';
 import { newestSharedOf } from '#proto/types/volumes/moments.ts';
 import { countSeries, seriesKeyOf } from '#proto/types/volumes/series.ts';
 import { hasFailed } from './failures.ts';
 import { type LockModules, type LockWait, whenUnlocked } from './locks.ts';
 import { parseExpired } from './output.ts';
 import { type Credentials, PATIENT } from './restic.ts';
-import { listBackups } from './snapshots.ts';
+import { type Listing, listRepository } from './snapshots.ts';
 
 const POSTPONED_MS_MAX = 12 * 3_600_000;
 /** Other backups wait during a prune. What exceeds this is left for the next one. */
@@ -22,6 +23,8 @@ interface Rule {
   /** The backup that was just written. */
   readonly id: string;
 }
+
+type Snapshot = Pick<StoredBackup, 'id'>;
 
 interface Postponed {
   readonly ending: AbortController;
@@ -52,13 +55,15 @@ export class Retentions implements AsyncDisposable {
     await this.#withdraw(key);
     let counted: Pick<VolumeBackup, 'series'> = {};
     try {
-      const stored = await listBackups(access, this.#modules.restic, { patience: PATIENT, signal });
+      const listing = await listRepository(access, this.#modules.restic, { patience: PATIENT, signal });
+      const { backups: stored } = listing;
       const deletable = await this.#deletable(access, rule, stored, signal);
       const written = stored.find(({ id }) => id === rule.id);
       if (written) counted = { series: countSeries(written, stored, deletable) };
-      await this.#forget(access, deletable, { waitMsMax: 0, signal }).catch((error: unknown) => {
+      const expired = [...deletable, ...this.#expiredLog(rule, listing)];
+      await this.#forget(access, expired, { waitMsMax: 0, signal }).catch((error: unknown) => {
         if (!hasFailed(error, 'locked')) throw error;
-        this.#postpone(key, access, deletable);
+        this.#postpone(key, access, expired);
       });
       return counted;
     } catch (error) {
@@ -67,7 +72,15 @@ export class Retentions implements AsyncDisposable {
     }
   }
 
-  async #forget(access: Credentials, backups: readonly StoredBackup[], wait: LockWait): Promise<void> {
+  /** The log of a database expires also after its label is gone. */
+  #expiredLog({ subject }: Rule, listing: Listing): Snapshot[] {
+    const { volume } = subject;
+    return volume
+      ? expiredBatchesOf(listing, { ...subject, volume: volume.name }, this.#modules.clock.wallMs())
+      : [];
+  }
+
+  async #forget(access: Credentials, backups: readonly Snapshot[], wait: LockWait): Promise<void> {
     if (backups.length === 0) return;
     const ids = backups.map(({ id }) => id);
     const args = [
@@ -109,7 +122,7 @@ export class Retentions implements AsyncDisposable {
     return [...deletable, ...images.slice(0, -1).filter(({ id }) => !needed.has(id))];
   }
 
-  #postpone(key: string, access: Credentials, backups: readonly StoredBackup[]): void {
+  #postpone(key: string, access: Credentials, backups: readonly Snapshot[]): void {
     const ending = new AbortController();
     const ended = this.#forget(access, backups, { waitMsMax: POSTPONED_MS_MAX, signal: ending.signal })
       .catch((err: unknown) => {

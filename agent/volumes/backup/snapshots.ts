@@ -1,6 +1,7 @@
-import type { StoredBackup } from '#proto/types/volumes/backups.ts';
+import { withLogs } from '#proto/types/volumes/log-archive.ts';
+import type { StoredBackup, StoredBatch } from '#proto/types/volumes/stored-backup.ts';
 import { hasFailed, ResticError } from './failures.ts';
-import { backupsIn, parseSnapshot, parseSnapshots } from './output.ts';
+import { backupsIn, batchesIn, parseSnapshot, parseSnapshots } from './output.ts';
 import type { Call, Credentials, Restic } from './restic.ts';
 
 type Reading = Pick<Call, 'patience' | 'signal'>;
@@ -9,15 +10,27 @@ type Reader = Pick<Restic, 'call'>;
 /** Each takes a run of restic. */
 const SKIPPED_MAX = 20;
 
+/** The snapshots of all clusters, the oldest first. */
+export interface Listing {
+  readonly backups: StoredBackup[];
+  readonly batches: StoredBatch[];
+}
+
+export async function listRepository(access: Credentials, restic: Reader, how: Reading): Promise<Listing> {
+  const snapshots = await listSnapshots(access, restic, how);
+  const batches = batchesIn(snapshots);
+  return { backups: withLogs(backupsIn(snapshots), batches), batches };
+}
+
 /**
- * Returns the backups of all clusters, the oldest first. `restic snapshots` skips what it cannot download, even the whole list,
- * and still exits with 0. So after any error output, the result is compared with the repository's files.
+ * `restic snapshots` skips what it cannot download, even the whole list, and still exits with 0. So after any error output, the
+ * result is compared with the repository's files.
  */
-export async function listBackups(
+async function listSnapshots(
   access: Credentials,
   restic: Reader,
   how: Reading,
-): Promise<StoredBackup[]> {
+): Promise<ReturnType<typeof parseSnapshots>> {
   let errorLines = 0;
   const onErrorLine = (): void => {
     errorLines += 1;
@@ -25,13 +38,13 @@ export async function listBackups(
   const listed = parseSnapshots(
     await read(access, restic, { ...how, args: ['snapshots', '--json'], onErrorLine }),
   );
-  if (errorLines === 0) return backupsIn(listed);
+  if (errorLines === 0) return listed;
   const known = new Set(listed.map(({ id }) => id));
   const skipped = (await snapshotIds(access, restic, how)).filter((id) => !known.has(id));
   if (skipped.length > SKIPPED_MAX)
     throw new ResticError('unreachable', access.repository, `${skipped.length} backups could not be read`);
   for (const id of skipped) listed.push(...(await readSkipped(access, restic, id, how)));
-  return backupsIn(listed);
+  return listed;
 }
 
 /** Returns nothing for a snapshot that is deleted by now, or has wrong contents: it must not hide all others. */

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { ApiError, callApi } from '#proto/api/client.ts';
-import type { MomentView } from '#proto/api/restores.ts';
+import type { MomentView, RangeView } from '#proto/api/restores.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { STACK_LABEL, stackOf } from '#proto/types/stacks.ts';
@@ -16,7 +16,7 @@ import type { RestoreOpts } from '../volume/restore.ts';
 import { mapSuccesses, restore } from '../volume/restore.ts';
 import { atOption, undoOption } from '../volume/restore-options.ts';
 import { ageOf } from '../volume-text.ts';
-import { addTestCommand, testLines } from './restore-test.ts';
+import { addTestCommand, restoreBeside, testLines } from './restore-test.ts';
 
 /** Adds `shoal backup ls`, `restore` and `test`. */
 export function addMomentCommands(backup: Command): void {
@@ -29,7 +29,8 @@ export function addMomentCommands(backup: Command): void {
     .argument('[stack]', 'by default that of the Compose project in this directory')
     .description('Replace the data of all volumes of a stack by their backups of one moment')
     .addOption(atOption())
-    .addOption(undoOption())
+    .addOption(undoOption().conflicts('as'))
+    .option('--as <stack>', 'start an isolated copy with this name beside the stack, and change nothing else')
     .option('--dry-run', 'only show the plan')
     .addOption(yesOption())
     .addOption(acceptOption())
@@ -43,7 +44,10 @@ export function addMomentCommands(backup: Command): void {
 /** The stack is tried first, because a removed stack can have backups and the name of a volume. */
 async function restoreStack(client: Client, Stack: string, opts: RestoreOpts): Promise<void> {
   try {
-    await restore(client, { Stack }, opts);
+    const { as } = opts;
+    await (as === undefined
+      ? restore(client, { Stack }, opts)
+      : restoreBeside(client, Stack, { ...opts, as }));
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) await refuseVolumeName(client, Stack);
     throw error;
@@ -81,6 +85,8 @@ async function list(client: Client, stack: string | undefined, opts: ListOpts): 
     json: stacks,
   });
   if (opts.json || opts.quiet) return;
+  const ranges = stacks.flatMap(({ Ranges = [] }) => Ranges.map(rangeText));
+  if (ranges.length > 0) console.log(['', ...ranges].join('\n'));
   for (const { Stack, Moments, RestoreTest } of stacks)
     if (Moments.length > 0 || RestoreTest.Last)
       console.log(['', ...testLines(Stack, RestoreTest, Date.now())].join('\n'));
@@ -95,6 +101,10 @@ async function stacksWithBackups(client: Client): Promise<string[]> {
     .filter(({ Followed, Settings }) => Followed && Settings[backupRepository.label])
     .filter(({ LastBackup, Labels }) => LastBackup || Labels[backupSchedule.label] !== 'never');
   return [...new Set(volumes.flatMap(({ Labels }) => Labels[STACK_LABEL] ?? []))].sort();
+}
+
+function rangeText({ Volume, From, Until }: RangeView): string {
+  return `${Volume}: any second from ${From.replace(/\.\d+/, '')} to ${Until.replace(/\.\d+/, '')}`;
 }
 
 function momentRow({ At, Volumes, Missing }: MomentView, nowMs: number): string[] {

@@ -5,12 +5,15 @@ import { callApi } from '#proto/api/client.ts';
 import type { RestoreTestResult, RestoreTestView } from '#proto/api/restore-tests.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import { effortText, TEST_ACTIVITIES, UNCHECKED, UNCHECKED_REMEDY } from '#proto/text/restore-tests.ts';
+import { checkStackName, stackOf } from '#proto/types/stacks.ts';
+import { printPlanHeading } from '../cluster-name.ts';
 import { clientFor } from '../context.ts';
 import { printable } from '../printable.ts';
 import { NO_DEADLINE, waitUntil } from '../progress/wait.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
 import { stackFor } from '../stack/project-stack.ts';
 import type { Client } from '../volume/requests.ts';
+import { showPlan } from '../volume/restore-plan.ts';
 import { ageOf } from '../volume-text.ts';
 
 interface TestOpts {
@@ -55,6 +58,41 @@ async function start(
   const { Last } = await follow(client, name, ID);
   if (Last?.ID !== ID) throw new ShoalError('CANCELLED', `the restore test of stack ${name} was cancelled`);
   report(name, Last);
+}
+
+interface CopyOpts extends Pick<TestOpts, 'detach'> {
+  readonly as: string;
+  readonly at?: string;
+  readonly dryRun?: boolean;
+}
+
+/** Restores a stack into an isolated copy that keeps running. */
+export async function restoreBeside(
+  client: Client,
+  name: string,
+  { as, at, dryRun, detach }: CopyOpts,
+): Promise<void> {
+  checkStackName(as);
+  const time = at !== undefined && { At: at };
+  await printPlanHeading(client, name);
+  await showPlan(client, { Stack: name, ...time }, { as });
+  console.log(
+    `Creates:   stack ${as}, without routes, published ports or a way out. Stack ${name} stays as it is.`,
+  );
+  if (dryRun) return;
+  const body = { ID: randomUUID(), As: as, ...time };
+  const { ID } = await callApi(client, 'POST /shoal/stacks/{name}/restored-copy', { name, body });
+  if (detach) return console.log(as);
+  const { LastCopy: copy } = await follow(client, name, ID);
+  if (copy?.ID !== ID)
+    throw new ShoalError('CANCELLED', `the restore of stack ${name} as ${as} was cancelled`);
+  if (copy.Error !== undefined)
+    throw refused(`stack ${name} was not restored as ${as}: ${failureText(copy)}`);
+  const services = await callApi(client, 'GET /services');
+  const names = services.flatMap(({ Spec }) => (stackOf(Spec.Labels) === as ? Spec.Name : [])).sort();
+  console.log(`Stack ${as} runs with the data of ${copy.Moment?.replace(/\.\d+/, '')}.`);
+  for (const service of names) console.log(`To use:    shoal exec ${service} sh`);
+  console.log(`To remove: shoal stack rm --volumes ${as}`);
 }
 
 async function cancel(client: Client, name: string, { detach }: TestOpts): Promise<void> {

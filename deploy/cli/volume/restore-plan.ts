@@ -7,6 +7,7 @@ import { withProgress } from '../progress/waiting.ts';
 import { ageOf } from '../volume-text.ts';
 import type { Client } from './requests.ts';
 import { readVolume } from './requests.ts';
+import { zonedTimeOf } from './restore-options.ts';
 
 /* Asks for the plan of a restore, and prints it. */
 
@@ -29,14 +30,16 @@ export async function showPlan(client: Client, wish: RestoreWish, opts: PlanOpts
   );
   for (const planned of plan.Volumes) {
     console.log(sourceText(planned));
+    if (planned.ReplayedAt) console.log(replayText(planned, planned.ReplayedAt));
     const volume = await unlessNotFound(readVolume(client, planned.Name));
     const live = planned.LoadsDump ? undefined : liveWarning(planned, volume);
     for (const line of [
       live ?? [],
-      volume && !wish.FromAside ? newerCopyLines(volume, planned.At) : [],
+      volume && !wish.FromAside ? newerCopyLines(volume, planned.ReplayedAt ?? planned.At) : [],
     ].flat())
       console.error(`WARNING: ${line}`);
   }
+  if (wish.At !== undefined) for (const line of timeLines(plan, wish.At)) console.log(line);
   if (opts.as === undefined && !opts.isLost) for (const line of effectLines(plan)) console.log(line);
   if (opts.as === undefined && plan.DueJobs) console.log(dueJobsText(plan.DueJobs));
   for (const line of plan.Warnings) console.error(`WARNING: ${line}`);
@@ -47,6 +50,25 @@ function sourceText({ Name, BackupID, At, Origin, LoadsDump }: PlannedRestore): 
   const what = BackupID === undefined ? 'The replaced data' : `Backup ${BackupID}`;
   const age = `${ageOf(At, Date.now())} old (${At.replace(/\.\d+/, '')})`;
   return `${what} of volume ${Name} is ${age}.${ORIGINS[Origin]}${LoadsDump ? ' Its dump will be loaded.' : ''}`;
+}
+
+function replayText({ Name, Replay }: PlannedRestore, at: string): string {
+  const amount = Replay?.Until === undefined ? 'All its archived log is replayed' : 'Its log is replayed';
+  return `${amount}: volume ${Name} gets every commit up to ${zonedTimeOf(at)}.`;
+}
+
+/** Says which volumes return to an earlier time than the database. */
+function timeLines({ Volumes }: RestorePlan, at: string): string[] {
+  const earlier = Volumes.filter(
+    ({ ReplayedAt, At }) => !ReplayedAt && Date.parse(at) - Date.parse(At) >= 1_000,
+  );
+  return [
+    `Time:      ${zonedTimeOf(at)}`,
+    ...earlier.map(
+      ({ Name, At }) =>
+        `Earlier:   ${Name} returns to ${zonedTimeOf(At)}, ${ageOf(At, Date.parse(at))} before that time.`,
+    ),
+  ];
 }
 
 function effectLines({ Volumes }: RestorePlan): string[] {

@@ -128,11 +128,10 @@ async function planLost(client: Client, lost: readonly string[], opts: RestoreOp
   const plans: RestorePlan[] = [];
   await mapSuccesses(lost, async (name) => {
     if (plans.some(({ Volumes }) => Volumes.some(({ Name }) => Name === name))) return;
-    const plan = await showPlan(client, wishOf({ Volumes: [name] }, opts), { isLost: true }).catch(
-      (error: unknown) => {
-        throw refused(`volume ${name}: ${error instanceof ApiError ? error.message : errorText(error)}`);
-      },
-    );
+    const wish = { ...wishOf({ Volumes: [name] }, opts), ...(opts.at === undefined && { WholeLog: true }) };
+    const plan = await showPlan(client, wish, { isLost: true }).catch((error: unknown) => {
+      throw refused(`volume ${name}: ${error instanceof ApiError ? error.message : errorText(error)}`);
+    });
     const intact = plan.Volumes.find(({ Name }) => !lost.includes(Name));
     if (intact === undefined) return void plans.push(plan);
     throw refused(
@@ -175,13 +174,14 @@ async function tryOut(client: Client, plan: RestorePlan, opts: RestoreOpts): Pro
 function requestFor({ Volumes }: RestorePlan, { node, as, ...opts }: RestoreOpts): Prepared<StartedView> {
   const accept = opts.accept?.join() || undefined;
   const [only, second] = Volumes;
-  if (only?.BackupID !== undefined && second === undefined)
+  if (only?.BackupID !== undefined && only.Replay === undefined && second === undefined)
     return prepared('POST /shoal/volumes/{name}/restore', {
       name: only.Name,
       query: { backup: only.BackupID, node, as, alone: '1', accept },
     });
-  const sources = Volumes.map(({ Name, BackupID, AsidePath, LossID }, at) => ({
+  const sources = Volumes.map(({ Name, BackupID, AsidePath, LossID, Replay }, at) => ({
     Name,
+    ...(Replay && { Replay }),
     ...(BackupID && { BackupID }),
     ...(AsidePath && { AsidePath }),
     ...(LossID && { LossID }),

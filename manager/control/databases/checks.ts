@@ -10,6 +10,7 @@ import {
   networkIdsOf,
   type ServiceSpec,
 } from '#proto/types/specs.ts';
+import { isArchived } from '#proto/types/volumes/log-archive.ts';
 import { isNamedFolder, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import { isOverlay } from '../../orchestrator/endpoints.ts';
 import { isStep } from '../../orchestrator/roles.ts';
@@ -28,7 +29,10 @@ export function checkDatabases(view: StoreView, spec: ServiceSpec, others: () =>
   const mounts = writtenMountsOf({ spec, ...(seenAs && { seenAs }) });
   for (const mount of mounts.filter((each) => isDatabase(view, each))) {
     const reason =
-      whyNotFollowed(spec, mount) ?? whySeveralServers(spec, mount, others()) ?? whyUnreachable(view, spec);
+      whyNotFollowed(spec, mount) ??
+      whyNoBase(mount) ??
+      whySeveralServers(spec, mount, others()) ??
+      whyUnreachable(view, spec);
     const option = badOptionOf(spec.task.container, standbyIntervalOf(settingsOf(view, mount)) !== undefined);
     const found =
       reason ?? (option && `the command of service ${spec.name} sets ${option}: remove that option`);
@@ -65,6 +69,18 @@ function whyNotFollowed(spec: ServiceSpec, mount: Mount): string | undefined {
   return isSingle ? undefined : `service ${spec.name} may run several tasks with it: give it one replica`;
 }
 
+/** A log continues only a backup that has all files of one moment. */
+function whyNoBase({ volume }: Mount): string | undefined {
+  const { backupMode, backupCommand, restoreCommand, backupExcludes } = VOLUME_SETTINGS;
+  const given = [backupCommand, restoreCommand, backupExcludes].flatMap(({ label }) =>
+    volume?.labels?.[label] ? label : [],
+  );
+  const labels =
+    volumeSettingsOf(volume).backupMode === 'live' ? [`${backupMode.label}=live`, ...given] : given;
+  if (labels.length === 0) return undefined;
+  return `its log continues only backups of all files from one moment, and no dumps: remove ${labels.join(', ')}`;
+}
+
 function whySeveralServers(
   spec: ServiceSpec,
   { source }: Mount,
@@ -92,18 +108,13 @@ function whyUnreachable({ networks }: StoreView, spec: ServiceSpec): string | un
 export function databaseWarnings(view: StoreView, spec: ServiceSpec, mount: Mount): string[] {
   if (!isWrittenVolume(mount) || isStep({ spec })) return [];
   const labels = settingsOf(view, mount);
-  const {
-    database,
-    backupRepository,
-    backupSchedule = 'never',
-    backupCommand,
-  } = volumeSettingsOf({ labels });
+  const { database, backupSchedule = 'never', backupCommand } = volumeSettingsOf({ labels });
   const hasStandby = standbyIntervalOf(labels) !== undefined;
   if (database !== undefined)
-    return hasStandby || backupRepository
+    return hasStandby || isArchived(labels)
       ? []
       : [
-          `volume ${mount.source}: ${DATABASE.label} has no effect until the volume has a standby copy or a backup repository`,
+          `volume ${mount.source}: ${DATABASE.label} has no effect until the volume has a standby copy or backups`,
         ];
   const hasBackups = backupSchedule !== 'never' && backupCommand === undefined;
   if (!looksLikePostgres(mount) || replicasMaxOf(spec) > 1 || !(hasStandby || hasBackups)) return [];

@@ -23,7 +23,7 @@ export const UNPROTECTED_VOLUME = {
   [VOLUME_SETTINGS.standbyEveryMs.label]: 'never',
   [VOLUME_SETTINGS.onNodeLoss.label]: 'wait',
 };
-const DROPPED_LABEL = /^shoal\.(backup\.|volume\.on-node-loss)/;
+const DROPPED_LABEL = /^shoal\.(backup\.|volume\.(on-node-loss|database))/;
 const TIME_ZONE_FILES = ['/etc/localtime', '/etc/timezone'];
 const REMEDY = 'change that in compose.preview.yaml';
 

@@ -1,3 +1,5 @@
+import type { RestoreWish } from '#proto/api/restores.ts';
+import { isoTime } from '#proto/base/duration.ts';
 import { refused } from '#proto/base/errors.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
@@ -26,9 +28,11 @@ import type { Catalog } from '../../volumes/restores/catalog.ts';
 import { volumesOfStack } from '../../volumes/restores/catalog.ts';
 import type { Choice } from '../../volumes/restores/choice.ts';
 import { chooseBackups } from '../../volumes/restores/choice.ts';
+import { type PlannedReplay, replaysFor } from '../../volumes/restores/logs.ts';
+import { itemOf } from '../../volumes/restores/plan.ts';
 import { checkProject, isConfined } from './deployment.ts';
 import { isLeftOut, restoredVolumeOf, temporaryLabelsOf } from './mounts.ts';
-import { copyOfVolume, networkNameOf } from './names.ts';
+import { checkFreeName, copyOfVolume, networkNameOf } from './names.ts';
 import type { Loads } from './room.ts';
 import { placeBackups } from './room.ts';
 import type { Original, Test } from './services.ts';
@@ -54,9 +58,13 @@ const WARNINGS_MAX = 20;
 
 /** Creates the network of the temporary stack, and begins the downloads. Throws why the test fails. */
 export function beginDownloads(given: Test, context: Context): Step {
-  const { sets, skipped } = newestMomentOf(given, context.catalog);
+  if (given.run.isKept) checkFreeName(given, given.run.copy);
+  const { sets, skipped, replays } = momentOf(given, context.catalog);
   const backups = sets.flatMap((set) => set.backups);
-  const momentAtMs = Math.max(...sets.map(({ atMs }) => atMs));
+  const momentAtMs = Math.max(
+    ...sets.map(({ atMs }) => atMs),
+    ...replays.values().map(({ ReplayedAt = '' }) => Date.parse(ReplayedAt)),
+  );
   const run: TestRun = {
     ...given.run,
     stage: 'restoring',
@@ -67,7 +75,7 @@ export function beginDownloads(given: Test, context: Context): Step {
   for (const backup of backups) checkDump(test, backup);
   const objects = [...ownerChanges(test), networkChange(test, context)];
   context.draft.apply(...objects);
-  const changes = [...objects, ...downloadsOf(test, backups, context)];
+  const changes = [...objects, ...downloadsOf(test, backups, replays, context)];
   const mounted = run.volumes.filter((name) => mountedVolumesOf(test).includes(name));
   return { run: { ...run, mounted, warnings: warningsOf(test, skipped) }, changes };
 }
@@ -79,16 +87,26 @@ export function protectedVolumesOf({ view, stack }: Original): string[] {
     .flatMap((row) => (settingsOfVolume(view, row).backupRepository ? row.id : []));
 }
 
+/** Returns what a run restores. A test replays all log of its databases. */
+export function wishOf(Stack: string, { isKept, untilMs }: TestRun): RestoreWish {
+  if (!isKept) return { Stack, WholeLog: true };
+  return { Stack, ...(untilMs !== undefined && { At: isoTime(untilMs) }) };
+}
+
+type Replays = ReadonlyMap<string, PlannedReplay>;
+
 /** The backups of an earlier volume with the same name prove nothing, unless this one was restored from them. */
-function newestMomentOf(test: Test, catalog: Catalog): Choice {
-  const { view, stack } = test;
-  const backups = catalog.backups.filter(({ id, volume }) => {
+function momentOf(test: Test, all: Catalog): Choice & { readonly replays: Replays } {
+  const { view, stack, run } = test;
+  const backups = all.backups.filter(({ id, volume }) => {
     const row = volume && view.volumes.get(volume.name);
-    return row && (volume.uid === row.data?.stamp.uid || id === row.lastBackup?.id);
+    return row && (run.isKept || volume.uid === row.data?.stamp.uid || id === row.lastBackup?.id);
   });
-  const choice = chooseBackups(view, { Stack: stack }, { ...catalog, backups });
+  const [wish, catalog] = [wishOf(stack, run), { ...all, backups }];
+  const choice = chooseBackups(view, wish, catalog);
   const missing = protectedVolumesOf(test).filter((name) => choice.missing.includes(name));
-  if (missing.length === 0) return choice;
+  if (missing.length === 0 || run.isKept)
+    return { ...choice, replays: replaysFor(view, wish, choice.sets, catalog) };
   throw refused(
     `volume ${missing.join(', ')} has no backup: run "shoal backup now", or give it the label ${VOLUME_SETTINGS.backupSchedule.label}=never`,
   );
@@ -120,7 +138,12 @@ function networkChange(test: Test, context: CreationContext): Change {
   return { kind: 'putNetwork', network: newNetwork(view, spec, context) };
 }
 
-function downloadsOf(test: Test, backups: readonly BackupOfVolume[], context: Context): Change[] {
+function downloadsOf(
+  test: Test,
+  backups: readonly BackupOfVolume[],
+  replays: Replays,
+  context: Context,
+): Change[] {
   const { draft } = context;
   const tried = { ...test, ...context, view: draft };
   const specs = servicesToStart(tried).map((service) => copyOfSpec(tried, service));
@@ -131,11 +154,9 @@ function downloadsOf(test: Test, backups: readonly BackupOfVolume[], context: Co
       service: { id: deriveId(spec.name), spec, isConfined: isConfined(test) },
     });
   return [...placeBackups(tried, backups)].flatMap(([nodeId, own]) => {
-    const items = own.map(({ id, volume: { name } }) => ({
-      volume: name,
-      backupId: id,
-      as: copyOfVolume(test, name),
-    }));
+    const items = own.map(({ id, volume: { name } }) =>
+      itemOf({ Name: name, BackupID: id, As: copyOfVolume(test, name), ...replays.get(name) }),
+    );
     return beginRestore(test.view, { items, nodeId }, context).changes.map(({ volume }) =>
       put({ ...volume, labels: temporaryLabelsOf(test), createdBy: test.run.copy }),
     );

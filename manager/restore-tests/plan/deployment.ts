@@ -28,7 +28,7 @@ export function deploymentOf(test: Test, services: readonly ServiceSpec[], nowMs
     networks: [...new Set(services.flatMap(({ task }) => networkIdsOf(task)))],
     ...{ secrets: [], configs: [], keepsOthers: true, replaces: false },
     observeMs: run.stage === 'starting' ? OBSERVE_DEFAULT_MS : 0,
-    message: `restore test of ${stack}`,
+    message: `${run.isKept ? 'restored copy' : 'restore test'} of ${stack}`,
     ...(isConfined(test) && { isConfined: true }),
   };
   return newDeployment(view, { stack: run.copy, spec }, deploymentIdOf(run), nowMs);

@@ -1,4 +1,4 @@
-import type { RestoreTestRequest } from '#proto/api/restore-tests.ts';
+import type { RestoredCopyRequest, RestoreTestRequest } from '#proto/api/restore-tests.ts';
 import { HOUR_MS } from '#proto/base/duration.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { newId } from '#proto/types/ids.ts';
@@ -11,13 +11,17 @@ import type { CreationContext } from '../../control/networks.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { Change, Update } from '../../store/changes.ts';
 import { withoutStoredFields } from '../../store/unstored.ts';
+import { checkTime } from '../../volumes/restores/logs.ts';
 import { protectedVolumesOf } from './begin.ts';
+import { checkFreeName } from './names.ts';
 import type { Original } from './services.ts';
 import { findMember, ownersOf } from './services.ts';
 
 const TIMEOUT_DEFAULT_MS = HOUR_MS;
 const COMMAND_CHARS_MAX = 16_384;
 const RANDOM_CHARS = 8;
+
+export type RunRequest = RestoreTestRequest & Partial<RestoredCopyRequest>;
 
 export function putTest(row: Omit<RestoreTest, keyof Stored>): Change {
   return { kind: 'putRestoreTest', restoreTest: withoutStoredFields(row as RestoreTest) };
@@ -52,11 +56,7 @@ export function checkTestable(original: Original): void {
 }
 
 /** What the request leaves open comes from the labels of the stack's services. Throws INVALID_ARGUMENT. */
-export function newRun(
-  original: Original,
-  request: RestoreTestRequest,
-  { random, nowMs }: CreationContext,
-): TestRun {
+export function newRun(original: Original, request: RunRequest, { random, nowMs }: CreationContext): TestRun {
   const { ID: id = newId(random) } = request;
   if (!/^[\w-]{1,64}$/.test(id)) throw invalid('invalid ID: expected 1 to 64 letters, digits, - and _');
   return {
@@ -67,7 +67,15 @@ export function newRun(
     timeoutMs: timeoutOf(original, request),
     checks: checksOf(original, request),
     ...{ volumes: [], mounted: [], warnings: [] },
+    ...keptCopyOf(original, request),
   };
+}
+
+function keptCopyOf(original: Original, { As, At }: RunRequest): Partial<TestRun> {
+  if (As === undefined) return {};
+  checkTime(At);
+  checkFreeName(original, As);
+  return { copy: As, isKept: true, checks: [], ...(At !== undefined && { untilMs: Date.parse(At) }) };
 }
 
 function timeoutOf({ view, stack }: Original, { Timeout }: RestoreTestRequest): number {

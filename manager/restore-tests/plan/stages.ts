@@ -55,6 +55,14 @@ export function advance(view: StoreView, row: RestoreTest, facts: Facts): Change
   if (outcome === undefined) return [];
   if ('run' in outcome) return [...outcome.changes, putTest({ ...row, run: outcome.run })];
   const last = resultOf(run, outcome, nowMs);
+  if (run.isKept) {
+    const { run: _, ...ended } = { ...row, lastCopy: last };
+    return [
+      putTest(
+        last.error === undefined ? ended : { ...ended, run: { ...run, stage: 'removing', sinceMs: nowMs } },
+      ),
+    ];
+  }
   const results = verdictOfTest(last) === 'passed' ? { last, lastSuccess: last } : { last };
   return [putTest({ ...row, ...results, run: { ...run, stage: 'removing', sinceMs: nowMs } })];
 }
@@ -165,6 +173,8 @@ function awaitHealth(test: Test, time: JudgingTime): Outcome {
 
 function remove(test: Test, { run: _, ...row }: RestoreTest, nowMs: number): Change[] {
   const { id, copy, sinceMs } = test.run;
+  // Until its first object exists, another stack may take the name of a copy.
+  if (test.run.isKept && test.run.volumes.length === 0) return [putTest(row)];
   const changes = removalStep(test, nowMs);
   if (changes.length === 0 && isRemoved(test)) return [...lastChanges(test), putTest(row)];
   if (nowMs < sinceMs + REMOVAL_MS_MAX) return changes;

@@ -79,7 +79,13 @@ function admit(queue: readonly Entry[], connectionsMax: number): void {
   }
 }
 
-const STEPS_WITH_RESTIC: readonly OperationStep[] = ['prepare', 'upload', 'download'];
+const STEPS_WITH_RESTIC: readonly OperationStep[] = [
+  'prepare',
+  'upload',
+  'download',
+  'download-base',
+  'roll-forward',
+];
 const EXTENDED_EVERY_MS = 10 * MINUTE_MS;
 
 /** Returns the write that counts a node's waiting as progress of its backups and restores, so that they do not time out. */

@@ -1,4 +1,4 @@
-import type { MomentView, RestoreWish } from '#proto/api/restores.ts';
+import type { MomentView, RestoreWish, StackBackupsView } from '#proto/api/restores.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
@@ -13,6 +13,7 @@ import { companyOf } from '../../orchestrator/volumes/operations/restores.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Catalog } from './catalog.ts';
 import { rowsOf, volumesOfStack } from './catalog.ts';
+import { rangeViews, withReachingBases } from './logs.ts';
 
 /* Chooses the backups of a restore. Pure. */
 
@@ -36,6 +37,11 @@ interface Candidates {
 
 const MOMENTS_MAX = 500;
 
+export function stackBackups(view: StoreView, Stack: string, catalog: Catalog): StackBackupsView {
+  const Ranges = rangeViews(view, candidatesOf(view, { Stack }, catalog).named, catalog);
+  return { Moments: stackMoments(view, Stack, catalog), ...(Ranges.length > 0 && { Ranges }) };
+}
+
 export function stackMoments(view: StoreView, Stack: string, catalog: Catalog): MomentView[] {
   const { sets, wanted } = candidatesOf(view, { Stack }, catalog);
   return momentsOf(sets, wanted, MOMENTS_MAX).map((moment) => ({
@@ -50,7 +56,8 @@ export function stackMoments(view: StoreView, Stack: string, catalog: Catalog): 
 }
 
 /** Throws NOT_FOUND if the stack, or a volume that is named, has no backup to restore. */
-export function chooseBackups(view: StoreView, wish: RestoreWish, catalog: Catalog): Choice {
+export function chooseBackups(view: StoreView, wish: RestoreWish, all: Catalog): Choice {
+  const catalog = withReachingBases(wish, all);
   const candidates = candidatesOf(view, wish, catalog);
   if (wish.BackupID !== undefined) return chooseById(view, candidates, wish.BackupID, catalog);
   const { named, wanted, sets } = candidates;

@@ -27,6 +27,7 @@ import { rowsOf, volumesOfStack } from './catalog.ts';
 import type { Choice } from './choice.ts';
 import { chooseBackups } from './choice.ts';
 import { dueJobsAfter } from './due-jobs.ts';
+import { imageWarningsOf, replaysFor } from './logs.ts';
 import { loneMemberDangers } from './members.ts';
 
 /* Says what a restore would replace, and by what. Pure. */
@@ -34,15 +35,24 @@ import { loneMemberDangers } from './members.ts';
 export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog): RestorePlan {
   const choice = chooseBackups(view, wish, catalog);
   if (wish.Stack !== undefined) requireWholeStack(view, wish.Stack, choice);
+  const replays = replaysFor(view, wish, choice.sets, catalog);
   const Volumes = choice.sets
     .flatMap(({ backups, atMs }) => backups.map((backup) => plannedOf(view, { ...backup, atMs }, catalog)))
+    .map((planned) => ({ ...planned, ...replays.get(planned.Name) }))
     .sort((a, b) => a.Name.localeCompare(b.Name));
   const ofContents = choice.sets
     .flatMap(({ backups }) => backups)
-    .flatMap((backup) => [...dumpWarningsOf(view, backup), ...excludeWarningsOf(view, backup)]);
+    .flatMap((backup) => [
+      ...dumpWarningsOf(view, backup),
+      ...excludeWarningsOf(view, backup),
+      ...imageWarningsOf(view, backup),
+    ]);
   const times = choice.sets
     .flatMap(({ backups }) => backups)
-    .map(({ volume, moment, atMs }) => [volume.name, moment?.beganAtMs ?? atMs] as const);
+    .map(({ volume: { name }, moment, atMs }) => {
+      const replayedAt = replays.get(name)?.ReplayedAt;
+      return [name, replayedAt ? Date.parse(replayedAt) : (moment?.beganAtMs ?? atMs)] as const;
+    });
   const Dangers = loneMemberDangers(
     view,
     Volumes.map(({ Name }) => Name),
@@ -226,12 +236,14 @@ function formerDataOf(view: StoreView, volume: Volume): PlannedRestore {
   };
 }
 
-export function itemOf({ Name, BackupID, AsidePath, LossID, As }: RestoreSource): RestoreItem {
+export function itemOf({ Name, BackupID, AsidePath, LossID, As, Replay }: RestoreSource): RestoreItem {
+  const until = Replay?.Until !== undefined && { untilMs: Date.parse(Replay.Until) };
   return {
     volume: Name,
     ...(BackupID !== undefined && { backupId: BackupID }),
     ...(AsidePath !== undefined && { asidePath: AsidePath }),
     ...(LossID !== undefined && { lossId: LossID }),
     ...(As !== undefined && { as: As }),
+    ...(Replay && { logTarget: { database: Replay.Database, ...until } }),
   };
 }

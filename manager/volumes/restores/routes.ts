@@ -1,4 +1,4 @@
-import type { RestoreSource, RestoreWish } from '#proto/api/restores.ts';
+import type { RestoreReplay, RestoreSource, RestoreWish } from '#proto/api/restores.ts';
 import type { BodyOf } from '#proto/api/routes.ts';
 import { implement } from '#proto/api/routes.ts';
 import {
@@ -25,10 +25,12 @@ import type { StoreView } from '../../store/view.ts';
 import { requireNoPlainWriters, surveyedWriters } from '../plain-writers.ts';
 import type { VolumeManager } from '../routes.ts';
 import { startedView, textQuery } from '../routes.ts';
+import { archiveLogs } from './archiving.ts';
 import { planFromAside } from './asides.ts';
 import type { CatalogModules } from './catalog.ts';
 import { readCatalog } from './catalog.ts';
-import { stackMoments } from './choice.ts';
+import { stackBackups } from './choice.ts';
+import { checkTime } from './logs.ts';
 import { refuseLoneMembers } from './members.ts';
 import { itemOf, planRestore, planUndo } from './plan.ts';
 
@@ -39,13 +41,22 @@ export function restoreRoutes(handlers: Handlers<VolumeManager>, modules: Module
   const { reads, writes } = handlers;
   const list = reads(async (view, { ref: Stack, signal }) => {
     const catalog = await readCatalog(view, { Stack }, required(modules), signal);
-    return json({ Moments: stackMoments(view, Stack, catalog) });
+    return json(stackBackups(view, Stack, catalog));
   });
-  const plan = reads(async (view, request) => {
+  const plan = reads(async (view, request, { dialer }) => {
     const wish = checkedWish(decodeBody(wishBody, await request.json<unknown>()));
     if (wish.FromAside) return json(planFromAside(view, wish));
     if (wish.Undo) return json(planUndo(view, wish));
-    return json(planRestore(view, wish, await readCatalog(view, wish, required(modules), request.signal)));
+    const readers = required(modules);
+    const failures = await archiveLogs(view, wish, dialer, request.signal);
+    const catalog = await readCatalog(view, wish, readers, request.signal);
+    try {
+      const planned = planRestore(view, wish, catalog);
+      return json({ ...planned, Warnings: [...failures, ...planned.Warnings] });
+    } catch (error) {
+      if (failures.length === 0 || !(error instanceof ShoalError)) throw error;
+      throw new ShoalError(error.code, [error.message, ...failures].join('\n'));
+    }
   });
   const begin = writes(async (manager, request) => {
     const { Volumes, Node } = decodeBody(restoreBody, await request.json<unknown>());
@@ -112,11 +123,17 @@ const wishBody = objectField<RestoreWish, RestoreWish>({
   Stack: ['Stack', givenTextField],
   Volumes: ['Volumes', listField(givenTextField)],
   At: ['At', givenTextField],
+  WholeLog: ['WholeLog', booleanField],
   BackupID: ['BackupID', givenTextField],
   Alone: ['Alone', booleanField],
   Undo: ['Undo', booleanField],
   FromAside: ['FromAside', booleanField],
   LossID: ['LossID', givenCountField],
+});
+
+const replay = objectField<RestoreReplay, RestoreReplay>({
+  Database: ['Database', withDefault(givenTextField, '')],
+  Until: ['Until', givenTextField],
 });
 
 const source = objectField<RestoreSource, RestoreSource>({
@@ -125,6 +142,7 @@ const source = objectField<RestoreSource, RestoreSource>({
   AsidePath: ['AsidePath', givenTextField],
   LossID: ['LossID', givenCountField],
   As: ['As', givenTextField],
+  Replay: ['Replay', replay],
 });
 
 const restoreBody = objectField<BodyOf<'POST /shoal/restores'>>({
@@ -133,19 +151,18 @@ const restoreBody = objectField<BodyOf<'POST /shoal/restores'>>({
 });
 
 function checkedWish(wish: RestoreWish): RestoreWish {
-  const { Stack, Volumes = [], At, BackupID, Alone, Undo, FromAside, LossID } = wish;
+  const { Stack, Volumes = [], At, WholeLog, BackupID, Alone, Undo, FromAside, LossID } = wish;
   if ((Stack === undefined) === (Volumes.length === 0) || Stack === '')
     throw invalid('expected either Stack or Volumes');
   if (Volumes.length > RESTORED_VOLUMES_MAX)
     throw invalid(`expected at most ${RESTORED_VOLUMES_MAX} volumes, found ${Volumes.length}`);
-  if ([At, BackupID, Undo, FromAside].filter((given) => given !== undefined).length > 1)
-    throw invalid('expected at most one of At, BackupID, Undo and FromAside');
+  if ([At, WholeLog, BackupID, Undo, FromAside].filter((given) => given !== undefined).length > 1)
+    throw invalid('expected at most one of At, WholeLog, BackupID, Undo and FromAside');
   if (FromAside && Volumes.length !== 1) throw invalid('FromAside needs exactly one volume');
   if (LossID !== undefined && !FromAside) throw invalid('LossID needs FromAside');
   if (Stack !== undefined && (BackupID !== undefined || Alone))
     throw invalid('BackupID and Alone need Volumes');
-  if (At !== undefined && !(/^\d{4}-\d\d-\d\dT.*(Z|[+-]\d\d:\d\d)$/.test(At) && Date.parse(At) >= 0))
-    throw invalid(`invalid time ${JSON.stringify(At)}: expected one such as 2026-01-31T13:00:00Z`);
+  checkTime(At);
   if (BackupID === '') throw invalid('the id of the backup is empty: give it a value, or leave it out');
   return wish;
 }
@@ -154,7 +171,8 @@ function checkedWish(wish: RestoreWish): RestoreWish {
 const BACKUP_ID = /^[0-9a-f]{4,64}$/;
 
 function checkedItemOf(given: RestoreSource): RestoreItem {
-  const { Name, BackupID, AsidePath, LossID } = given;
+  const { Name, BackupID, AsidePath, LossID, Replay } = given;
+  checkTime(Replay?.Until);
   if (LossID !== undefined && AsidePath === undefined)
     throw invalid(`volume ${Name}: LossID needs AsidePath`);
   if (BackupID !== undefined && AsidePath !== undefined)

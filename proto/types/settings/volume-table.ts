@@ -64,7 +64,7 @@ export const INHERITED_SETTINGS = {
   backupMode: {
     label: 'shoal.backup.mode',
     type: types.oneOf('pause', 'stop', 'live'),
-    help: 'A backup pauses or stops the tasks briefly, or reads the files while they run. Default: stop, or live with a command.',
+    help: 'A backup pauses or stops the tasks briefly, or reads the files while they run. Default: stop; live with a command; pause with shoal.volume.database.',
   },
 } as const satisfies Record<string, Setting>;
 

@@ -5,6 +5,7 @@ import type { RepositoryAccess } from './assigned.ts';
 import { BACKUP_CONTENTS } from './contents.ts';
 import { choiceText, isOfManagers, refuseFork, tipsOf } from './forks.ts';
 import { formatAncestors, isOfCluster, parseAncestors, type Writer } from './lines.ts';
+import { baseOf, neededBasesOf, tagsOfBase } from './log-archive.ts';
 import type { BackupSubject, StoredBackup } from './stored-backup.ts';
 import type { BackupChoice } from './volume.ts';
 
@@ -45,7 +46,11 @@ export function tagsOf(subject: BackupSubject): string[] {
     imagesId && `images=${imagesId}`,
     !volume && line && `ancestors=${formatAncestors(line.ancestors)}`,
   ];
-  return [...seriesTagsOf(subject), ...more.flatMap((tag) => tag || [])];
+  return [
+    ...seriesTagsOf(subject),
+    ...more.flatMap((tag) => tag || []),
+    ...(subject.base ? tagsOfBase(subject.base) : []),
+  ];
 }
 
 /** Returns undefined for a snapshot that Shoal has not written. */
@@ -75,8 +80,10 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
   if (name === undefined || uid === undefined) return undefined;
   const contents = BACKUP_CONTENTS.find((word) => tags.includes(word));
   const hostname = tags.find((tag) => tag.startsWith('hostname='))?.slice('hostname='.length);
+  const base = baseOf(tags);
   return {
     ...cluster,
+    ...(base && { base }),
     volume: { name, uid, generation: Number(generation) || 0 },
     ...(tags.includes('live') && { isLive: true }),
     ...(tags.includes('moved') && { isMoved: true }),
@@ -161,7 +168,8 @@ function recentIdsOf(series: readonly StoredBackup[], nowMs: number): Set<string
 
 /**
  * Returns those of the `expired` backups of a series that may be deleted. The last one of each generation that a restore, reset
- * or failover has replaced stays, because it may be the only copy of that data. `series` is sorted by time.
+ * or failover has replaced stays, because it may be the only copy of that data. So does one that a database's log needs.
+ * `series` is sorted by time.
  */
 export function deletableOf(
   series: readonly StoredBackup[],
@@ -169,6 +177,7 @@ export function deletableOf(
   nowMs: number,
 ): StoredBackup[] {
   const recent = recentIdsOf(series, nowMs);
+  const bases = new Set(neededBasesOf(series, nowMs).map(({ id }) => id));
   const lastOf = new Map(series.map((backup) => [backup.volume?.generation ?? 0, backup]));
   const isKept = ({ id, volume }: StoredBackup): boolean =>
     volume !== undefined &&
@@ -177,7 +186,10 @@ export function deletableOf(
   const keptFromMs = (series.at(-1)?.atMs ?? 0) - DEPLOYMENTS_KEPT_MS;
   return expired.filter(
     (backup) =>
-      !recent.has(backup.id) && !isKept(backup) && !(backup.isForDeployment && backup.atMs > keptFromMs),
+      !recent.has(backup.id) &&
+      !bases.has(backup.id) &&
+      !isKept(backup) &&
+      !(backup.isForDeployment && backup.atMs > keptFromMs),
   );
 }
 

@@ -17,6 +17,8 @@ export interface DatabaseLog {
   readonly source?: LogSource;
   /** The last reports of all nodes that have a directory with the log of a chain; sorted by node. */
   readonly copies: readonly (LogCopy & { readonly nodeId: NodeId })[];
+  /** The last backup that a chain continues. */
+  readonly lastBase?: { readonly chainId: string; readonly beganAtMs: number };
 }
 
 /** One unbroken log in one directory. A replay never crosses chains. */
@@ -119,6 +121,47 @@ export interface LogCopy {
   readonly isBroken?: boolean;
   /** Why the follower keeps failing, with the remedy. */
   readonly error?: string;
+  /** Absent unless the log goes to a backup repository. */
+  readonly archive?: LogArchive;
+}
+
+/** How far the backup repository has the log of a chain. It changes every few minutes. */
+export interface LogArchive {
+  /** A backup that began before this time lacks a part of its log. */
+  readonly sinceMs: number;
+  /** The repository has all commits from before this time; 0 before the first upload. */
+  readonly untilMs: number;
+  /** The time that the last snapshot names. It is earlier than `untilMs` if no log has followed. */
+  readonly uploadedUntilMs: number;
+  /** Why the last upload has failed. */
+  readonly error?: string;
+  /** Since the last upload, the node has deleted log that the repository lacks. */
+  readonly hasDropped?: boolean;
+}
+
+/** What a replay must know of a backup that a chain continues. The backup has it as tags, so that it needs no service. */
+export interface LogBase {
+  readonly kind: DatabaseKind;
+  readonly chainId: string;
+  readonly image: string;
+  /** See `LogSetup`. */
+  readonly dataPath: string;
+  /** Of the volumes that hold the database. All of them are in the same pause. */
+  readonly mounts: readonly BaseMount[];
+}
+
+export interface BaseMount {
+  readonly volume: string;
+  readonly target: string;
+  readonly subpath?: string;
+}
+
+/** Asks a restore to apply the archived log to its backups. If one volume of a restore has it, all do. */
+export interface LogTarget {
+  /** The volume of this restore whose backup names the chain. Absent for a volume that only waits for the others. */
+  readonly database?: string;
+  /** Later commits are left out. Absent for all that the repository has. */
+  readonly untilMs?: number;
 }
 
 /** Where the follower finds the server's task. */

@@ -30,7 +30,9 @@ const { backupRepository, backupPasswordSecret, backupKeysSecret } = INHERITED_S
 
 /** Returns what a backup does with the tasks. `settings` are those of `withSwarmDefaults`. */
 export function backupModeOf(settings: LabelMap): 'pause' | 'stop' | 'live' {
-  const { backupMode, backupCommand } = volumeSettingsOf({ labels: settings });
+  const { backupMode, backupCommand, database } = volumeSettingsOf({ labels: settings });
+  // A log cannot repair files that were read while they changed. Only the swarm's default can be `live` here.
+  if (database !== undefined) return backupMode === 'stop' ? 'stop' : 'pause';
   return backupMode ?? (backupCommand ? 'live' : 'stop');
 }
 

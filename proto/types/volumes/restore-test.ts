@@ -17,6 +17,8 @@ export interface RestoreTest extends Stored {
   readonly last?: TestResult;
   /** Release 0.6.0 also stored tests without a check here. */
   readonly lastSuccess?: TestResult;
+  /** The result of the last run with `isKept`, which is no test. */
+  readonly lastCopy?: TestResult;
 }
 
 /** In their order. `removing` also follows a stage that has failed. */
@@ -38,8 +40,12 @@ export interface TestCheck {
 
 export interface TestRun {
   readonly id: string;
-  /** The name of the temporary stack. It is random, so that no other stack can have it. */
+  /** The name of the temporary stack. It is random, unless the stack is kept. */
   readonly copy: string;
+  /** The copy keeps running, until a user removes it. Only a failure removes it. */
+  readonly isKept?: boolean;
+  /** The time to which a kept copy is restored; absent for the newest backups. */
+  readonly untilMs?: number;
   readonly stage: TestStage;
   /** When the wait, the test itself or the removal began. Their time limits count from here. */
   readonly sinceMs: number;
@@ -47,7 +53,7 @@ export interface TestRun {
   readonly checks: readonly TestCheck[];
   /** Someone other than an administrator has asked for it. */
   readonly isConfined?: boolean;
-  /** The time of the backups. This and the following fields are filled by the stage `planning`. */
+  /** The time of the backups, or that to which a log is replayed. This and the following fields are filled by the stage `planning`. */
   readonly momentAtMs?: number;
   /** The stack's volumes whose backups are restored. */
   readonly volumes: readonly string[];

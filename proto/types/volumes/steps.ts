@@ -45,6 +45,10 @@ const RULES = {
   replay: { stored: 'replay', work: 'replay', ...USUAL },
   /** The node fetches a backup while the tasks run. */
   download: { stored: 'copy', work: 'fetch', completesStaging: true, ...PATIENT },
+  /** The same for a restore with a database's log, which then changes the files. */
+  'download-base': { stored: 'copy', work: 'fetch', ...PATIENT },
+  /** The node fetches the archived log, and applies it to the backups. */
+  'roll-forward': { stored: 'replay', work: 'fetch', completesStaging: true, ...PATIENT },
   /** The node runs the restore command in the first task of the restored data. */
   load: { stored: 'load', work: 'load', ...PATIENT },
   /** The node deletes all its folders of the name. */
@@ -65,6 +69,7 @@ export const COURSES = {
   failover: ['outlast-lease', 'stop'],
   replayedFailover: ['outlast-lease', 'replay', 'stop'],
   restore: ['download', 'stop'],
+  replayedRestore: ['download-base', 'roll-forward', 'stop'],
   /** Follows the commit of a restore. After an interruption, the restore begins again. */
   loadDump: ['load'],
   reset: ['stop'],
@@ -80,11 +85,20 @@ interface Chooser {
   readonly sparesData?: boolean;
   readonly load?: object;
   readonly replay?: object;
+  readonly logTarget?: object;
 }
 
-export function stepsOf({ kind, pausesWith, sparesData, load, replay }: Chooser): readonly OperationStep[] {
+export function stepsOf({
+  kind,
+  pausesWith,
+  sparesData,
+  load,
+  replay,
+  logTarget,
+}: Chooser): readonly OperationStep[] {
   if (load) return COURSES.loadDump;
   if (kind === 'failover' && replay) return COURSES.replayedFailover;
+  if (kind === 'restore' && logTarget) return COURSES.replayedRestore;
   if (kind === 'backup' && pausesWith) return COURSES.pausedBackup;
   return kind === 'remove' && sparesData ? COURSES.removeCopies : COURSES[kind];
 }

@@ -1,4 +1,5 @@
 import type { BackupContents } from './contents.ts';
+import type { LogBase } from './database-log.ts';
 import type { Writer } from './lines.ts';
 import type { VolumeBackup, VolumeStamp } from './volume.ts';
 
@@ -27,6 +28,8 @@ export interface BackupSubject extends Writer {
   readonly isInPart?: boolean;
   /** For the managers' state: the backup with its images, if it needs any. */
   readonly imagesId?: string;
+  /** Present if a chain of a database's log continues the backup. */
+  readonly base?: LogBase;
 }
 
 /** The operation that has written a backup. */
@@ -41,4 +44,22 @@ interface BackupMoment {
 export interface StoredBackup extends BackupSubject, Pick<VolumeBackup, 'id' | 'atMs'> {
   /** restic records it from version 0.17 on. */
   readonly sizeBytes?: number;
+  /** The batches that continue `base` without a gap, in their order. Absent if there is none. */
+  readonly log?: readonly StoredBatch[];
 }
+
+/** Consecutive files of a database's log. A batch grows, and each upload is a snapshot of all its files. */
+export interface LogBatch extends Writer {
+  readonly volume: string;
+  readonly chainId: string;
+  /** A batch continues the one with the number before. After a gap, a number is left out. */
+  readonly number: number;
+  /** With its successors, it continues the backups that began at this time or later. */
+  readonly fromMs: number;
+  /** With its predecessors, it has all commits from before this time. */
+  readonly untilMs: number;
+  /** The name of its newest file. Nothing else would show that this file is missing. */
+  readonly lastFile: string;
+}
+
+export interface StoredBatch extends LogBatch, Pick<VolumeBackup, 'id' | 'atMs'> {}

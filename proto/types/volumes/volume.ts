@@ -2,7 +2,7 @@ import type { NodeId, ServiceId, TaskId } from '../ids.ts';
 import type { Stored } from '../objects.ts';
 import type { LabelMap } from '../specs.ts';
 import type { VolumeBackup } from './backup-state.ts';
-import type { DatabaseLog, LogReplay } from './database-log.ts';
+import type { DatabaseLog, LogBase, LogReplay, LogTarget } from './database-log.ts';
 import type { FirstStart } from './first-start.ts';
 import type { VolumeStamp, WriteMark } from './stamp.ts';
 import type { COURSES, Course, StoredStep } from './steps.ts';
@@ -277,6 +277,8 @@ export interface OperationDetails {
   /** The copy that is being made, or that a failover takes. */
   readonly standby: StandbyCopy;
   readonly replay: LogReplay;
+  readonly base: LogBase;
+  readonly logTarget: LogTarget;
 }
 
 type Detail = keyof OperationDetails;
@@ -294,12 +296,13 @@ type Work<Kind, Of extends Course, Needs extends Detail = never, May extends Det
  */
 export type OperationWork =
   | Work<'move', 'move', never, 'bytesPerSecondMax'>
-  | Work<'backup', 'backup'>
-  | Work<'backup', 'pausedBackup', 'pausesWith'>
+  | Work<'backup', 'backup', never, 'base'>
+  | Work<'backup', 'pausedBackup', 'pausesWith', 'base'>
   | Work<'standby', 'standby', 'pausesWith' | 'standby', 'bytesPerSecondMax'>
   | Work<'failover', 'failover', 'standby'>
   | Work<'failover', 'replayedFailover', 'standby' | 'replay'>
   | Work<'restore', 'restore', 'restoreFrom'>
+  | Work<'restore', 'replayedRestore', 'restoreFrom' | 'logTarget'>
   | Work<'restore', 'loadDump', 'restoreFrom' | 'load'>
   | Work<'reset', 'reset'>
   | Work<'remove', 'remove'>

@@ -37,7 +37,12 @@ export const anyLogSource = object<types.LogSource>(
   },
 );
 
-export const anyLogCopy = object<types.LogCopy>({ chainId: text }, { isBroken: flag, error: text });
+const archive = object<types.LogArchive>(
+  { sinceMs: count, untilMs: count, uploadedUntilMs: count },
+  { error: text, hasDropped: flag },
+);
+
+export const anyLogCopy = object<types.LogCopy>({ chainId: text }, { isBroken: flag, error: text, archive });
 
 export const anyDatabaseLog = object<types.DatabaseLog>(
   {
@@ -46,13 +51,26 @@ export const anyDatabaseLog = object<types.DatabaseLog>(
     claim,
     copies: shortList(fc.tuple(anyLogCopy, nodeId).map(([copy, id]) => ({ ...copy, nodeId: id }))),
   },
-  { chain, source: anyLogSource },
+  {
+    chain,
+    source: anyLogSource,
+    lastBase: fc.record({ chainId: text, beganAtMs: count }, { noNullPrototype: true }),
+  },
 );
 
 export const anyLogServer = object<types.LogServer>(
   { taskId, networkId: anyId<'network'>(), address: text },
   {},
 );
+
+const baseMount = object<types.BaseMount>({ volume: text, target: text }, { subpath: text });
+
+export const anyLogBase = object<types.LogBase>(
+  { kind: fc.constant('postgres'), chainId: text, image: text, dataPath: text, mounts: shortList(baseMount) },
+  {},
+);
+
+export const anyLogTarget = object<types.LogTarget>({}, { database: text, untilMs: count });
 
 export const anyLogReplay = object<types.LogReplay>(
   { volume: text, chainId: text },

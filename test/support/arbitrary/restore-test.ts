@@ -19,7 +19,7 @@ const run = object<TestRun>(
     stage: fc.constantFrom(...(Object.keys(TEST_STAGES) as TestStage[])),
     checks: shortList(object<TestCheck>({ command: text, service: text }, {})),
   },
-  { isConfined: flag, momentAtMs: count },
+  { isConfined: flag, isKept: flag, untilMs: count, momentAtMs: count },
 );
 
 const result = object<TestResult>(
@@ -34,5 +34,6 @@ export const anyRestoreTest = object<Omit<RestoreTest, keyof Stored>>(
     run,
     last: result,
     lastSuccess: result,
+    lastCopy: result,
   },
 );

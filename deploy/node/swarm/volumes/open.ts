@@ -11,6 +11,7 @@ import { loadMarksOn } from '#agent/volumes/backup/load-marks.ts';
 import { Loads } from '#agent/volumes/backup/loads.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import { restoreRunner, withAsides } from '#agent/volumes/backup/restore.ts';
+import { rollForwardRunners } from '#agent/volumes/database/archive/roll-forward.ts';
 import { engineSources } from '#agent/volumes/database/source/engine-sources.ts';
 import { LogSources } from '#agent/volumes/database/source/log-sources.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
@@ -80,7 +81,6 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     taskOf: (volume) => taskOf(volume, volumes, { engine: machine.engine, disk }),
   };
   const loads: Loads = loadsOf(disk, () => volumes, modules);
-  const download = restoreRunner({ ...backups, repositories, hostname: opts.hostname });
   const runners: StepRunners = {
     ...backupRunners(backups),
     receive: transfer.move,
@@ -91,7 +91,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     replicate: transfer.standby,
     'outlast-lease': leases.waitOut,
     replay: () => Promise.reject(new Error('this node cannot replay a log')),
-    download: withAsides(download, { ...backups, disk }),
+    ...restoreRunners({ ...backups, repositories, disk, hostname: opts.hostname }, () => volumes),
     load: loads.run,
   };
   stack.use(offerRepositories(modules));
@@ -122,6 +122,26 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     }),
   );
   return { volumes, gate, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+}
+
+function restoreRunners(
+  modules: BackupModules & {
+    readonly repositories: Repositories;
+    readonly disk: EngineDisk;
+    readonly hostname: string;
+  },
+  volumes: () => NodeVolumes,
+): Pick<StepRunners, 'download' | 'download-base' | 'roll-forward'> {
+  const download = restoreRunner(modules);
+  return {
+    download: withAsides(download, modules),
+    ...rollForwardRunners({
+      ...modules,
+      download,
+      assignedVolume: (name) => volumes().assigned?.volumes.get(name),
+      replay: () => Promise.reject(new Error('this node cannot replay a log')),
+    }),
+  };
 }
 
 function loadsOf(disk: EngineDisk, volumes: () => NodeVolumes, { machine, clock }: VolumesModules): Loads {
@@ -163,6 +183,7 @@ function offerRepositories({ peerServer, repositories }: VolumesModules): Dispos
       await repositories.tryOut(repositoryAccess.fromWire(access), signal);
       return {};
     },
+    archiveLog: () => Promise.reject(new Error('this node cannot archive a log')),
   };
   peerServer.add('NodeBackups', 'manager', service);
   return { [Symbol.dispose]: () => peerServer.remove('NodeBackups') };

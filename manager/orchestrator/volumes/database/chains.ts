@@ -1,11 +1,12 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { chainOf, type LogChain } from '#proto/types/volumes/database-log.ts';
+import { isArchived } from '#proto/types/volumes/log-archive.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { isStep } from '../../roles.ts';
 import { mountOf } from '../bindings.ts';
 import { type Placed, whyNoRepository } from '../operations/begin.ts';
-import { outcomeOf, settingsOfVolume } from '../operations/operation.ts';
+import { outcomeOf, settingLabelsOf, settingsOfVolume } from '../operations/operation.ts';
 import { getsStandby, STANDBY_DOWN_MS_MAX } from '../operations/standby.ts';
 import { isLogDamaged } from './coverage.ts';
 
@@ -31,7 +32,8 @@ interface FollowerChoice {
 export function followerOf(view: StoreView, volume: Placed, nowMs: number): FollowerChoice {
   const { standby, data } = volume;
   if (settingsOfVolume(view, volume).database === undefined) return {};
-  const forBackups = whyNoRepository(view, volume) === undefined ? { nodeId: data.nodeId } : {};
+  const hasArchive = isArchived(settingLabelsOf(view, volume)) && whyNoRepository(view, volume) === undefined;
+  const forBackups = hasArchive ? { nodeId: data.nodeId } : {};
   if (standby === undefined) {
     // A chain on the data's node would cost a backup, and end with the first copy.
     const awaitsCopy = getsStandby(view, volume) && !outcomeOf(volume, 'standby')?.failures;

@@ -9,6 +9,7 @@ import type { Controller, Plan } from '../../controller.ts';
 import { peerStatesOf } from '../../dependencies/peers.ts';
 import { volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
+import { logAfterBackup } from '../database/archive.ts';
 import { peersOf } from './begin.ts';
 import { committed } from './commit.ts';
 import { deadlineOf, endingOf } from './endings.ts';
@@ -146,7 +147,11 @@ function completed({ view, nowMs }: Pass, volume: Operating): VolumeRow {
   switch (operation.kind) {
     case 'backup':
       return succeeded(
-        { ...volume, ...(written && { lastBackup: recordAfter(volume.lastBackup, written, isRequested) }) },
+        {
+          ...volume,
+          ...logAfterBackup(volume),
+          ...(written && { lastBackup: recordAfter(volume.lastBackup, written, isRequested) }),
+        },
         nowMs,
       );
     case 'standby':

@@ -18,8 +18,10 @@ import { type CronExpression, parseCron } from '../../schedules/cron.ts';
 import { nextTime } from '../../schedules/next-time.ts';
 import { ServiceState } from '../../service-state.ts';
 import { hasFinished, lastStartMsOf } from '../../stops.ts';
+import { archivedPartsOf, baseDueAtMs } from '../database/archive.ts';
 import { otherMembersVolumesOf } from '../members.ts';
 import { backupGroupOf, hasData, type Placed, startBackup, whyNoBackup, whyNotLoaded } from './begin.ts';
+import { whyNoBase } from './log-backups.ts';
 import { failed, outcomeOf, put, retryAtMs, settingLabelsOf, type VolumeRow } from './operation.ts';
 import { backoffOf } from './pauses.ts';
 
@@ -57,12 +59,28 @@ export function parseBackupSchedule(
 
 /** Returns when the next scheduled backup or retry is due, which may be in the past; undefined without a schedule. */
 export function nextBackupAtMs(view: StoreView, volume: Volume): number | undefined {
-  const dueMs = dueAtMs(view, volume);
+  const dueMs = earliestOf(dueAtMs(view, volume), logDueAtMs(view, volume));
   const dumpers = dueMs === undefined ? [] : dumpersOf(view, volume);
   if (dueMs === undefined || dumpers.length === 0) return dueMs;
   // A dump needs a running task, so a backup that is due during a stop is made after the start.
   const startsMs = dumpers.filter(({ stopped }) => !stopped).map(lastStartMsOf);
   return startsMs.length === 0 ? undefined : Math.max(dueMs, Math.min(...startsMs) + DUMP_AFTER_START_MS);
+}
+
+function earliestOf(scheduledMs: number | undefined, neededMs: number): number | undefined {
+  return neededMs < (scheduledMs ?? Number.POSITIVE_INFINITY) ? neededMs : scheduledMs;
+}
+
+/** Returns when the archived log of a database needs a backup; Infinity if it needs none, or none would help. */
+function logDueAtMs(view: StoreView, volume: Volume): number {
+  if (
+    volume.log === undefined ||
+    volume.users.length === 0 ||
+    isTrial(view.cluster) ||
+    whyNoBase(view, volume)
+  )
+    return Number.POSITIVE_INFINITY;
+  return baseDueAtMs(view, volume);
 }
 
 /** Returns the services in whose tasks the backup command of a volume can run; none if it has no command. */
@@ -142,9 +160,10 @@ function planVolume(pass: Pass, volume: Volume): Plan {
   const { view, nowMs } = pass;
   const rule = ruleOf(view, volume);
   const { backupSchedule: schedule, ...unscheduled } = volume;
-  if (rule === undefined) return schedule === undefined ? EMPTY_PLAN : { changes: [put(unscheduled)] };
+  if (rule === undefined && schedule !== undefined) return { changes: [put(unscheduled)] };
+  if (rule === undefined && volume.log === undefined) return EMPTY_PLAN;
   if (volume.operation !== undefined || !hasData(volume) || whyNotLoaded(view, volume)) return EMPTY_PLAN;
-  if (schedule?.rule !== rule || schedule.sinceMs > nowMs + AHEAD_MS_MAX) {
+  if (rule !== undefined && (schedule?.rule !== rule || schedule.sinceMs > nowMs + AHEAD_MS_MAX)) {
     const row = { ...volume, backupSchedule: { rule, sinceMs: nowMs } };
     const cron = cronOf(rule);
     return { changes: [put(typeof cron === 'string' ? refused(pass, row, cron) : row)] };
@@ -165,8 +184,15 @@ function planDue(pass: Pass, volume: Placed): Plan {
     !planned.has(other.id) &&
     // A retry takes the others of its schedule along, because a restore needs all of one pause.
     (ruleOf(view, other) === ruleOf(view, volume) ||
+      archivedPartsOf(view, volume).includes(other.id) ||
       (nextBackupAtMs(view, other) ?? Number.POSITIVE_INFINITY) <= nowMs);
   const due = backupGroupOf(view, volume).filter(joins);
+  // Without all its parts, the backup of a database would be due again at once.
+  if (
+    !whyNoBase(view, volume) &&
+    archivedPartsOf(view, volume).some((name) => !due.some(({ id }) => id === name))
+  )
+    return EMPTY_PLAN;
   const rows = due.map((each) => handled(each, nowMs));
   return indivisible(startBackup(view, rows, scheduled(nowMs)));
 }
@@ -187,7 +213,8 @@ function scheduled(nowMs: number): Parameters<typeof startBackup>[2] {
 }
 
 function handled(volume: Placed, nowMs: number): Placed {
-  const { rule = '', sinceMs = 0 } = volume.backupSchedule ?? {};
+  if (volume.backupSchedule === undefined) return volume;
+  const { rule, sinceMs } = volume.backupSchedule;
   return { ...volume, backupSchedule: { rule, sinceMs: Math.max(sinceMs, nowMs) } };
 }
 

@@ -3,11 +3,19 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { whyReadOnly } from '#proto/types/trial.ts';
+import type { LogTarget } from '#proto/types/volumes/database-log.ts';
 import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import { majorOperationOf } from '#proto/types/volumes/rules.ts';
-import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type {
+  BackupChoice,
+  OperationWork,
+  Volume,
+  VolumeData,
+  VolumeOperation,
+} from '#proto/types/volumes/volume.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { logBaseOf, wholeLogTargetsOf } from '../database/archive.ts';
 import { replaysOf } from '../database/coverage.ts';
 import { groupOf } from './group.ts';
 import { dataLossOf, lossOf, whyUnreadable } from './nodes.ts';
@@ -163,13 +171,23 @@ export function startBackup(
     const { nodeId, stamp } = volume.data;
     const mode = backupModeOf(settingLabelsOf(view, volume));
     const step = mode === 'live' ? 'upload' : 'prepare';
-    const backup = { id, kind: 'backup', step, nodeId, stamp, ...asGroup(volumes), ...origin } as const;
+    const base = logBaseOf(view, volume, volumes);
+    const backup = {
+      id,
+      kind: 'backup',
+      step,
+      nodeId,
+      stamp,
+      ...asGroup(volumes),
+      ...(base && { base }),
+      ...origin,
+    } as const;
     const pausesWith = volumes.map((each) => each.id);
     return put(begun(volume, mode === 'pause' ? { ...backup, pausesWith } : backup, nowMs));
   });
 }
 
-/** Begins to replace the data of each volume: by its last backup, or by an empty folder. */
+/** Begins to replace the data of each volume: by its last backup with all its log, or by an empty folder. */
 export function startReplacement(
   view: StoreView,
   volumes: readonly (Volume & { readonly data: VolumeData })[],
@@ -177,18 +195,24 @@ export function startReplacement(
   { nowMs, ...origin }: Origin,
 ): PutVolume[] {
   const common = { id: nextOperationId(view, volumes), nodeId, ...origin };
+  const targets = wholeLogTargetsOf(volumes);
   return volumes.map((volume) => {
     const first =
       kind === 'reset'
         ? ({ kind, step: 'stop' } as const)
-        : ({
-            kind,
-            step: 'download',
-            restoreFrom: { volume: volume.id },
-            ...asGroup(volumes),
-          } as const);
+        : { ...firstStepOfRestore({ volume: volume.id }, targets.get(volume.id)), ...asGroup(volumes) };
     return put(begun(volume, { ...common, ...first, stamp: nextGeneration(volume.data.stamp) }, nowMs));
   });
+}
+
+export function firstStepOfRestore(
+  restoreFrom: BackupChoice,
+  logTarget: LogTarget | undefined,
+): OperationWork {
+  const kind = 'restore';
+  return logTarget
+    ? { kind, step: 'download-base', restoreFrom, logTarget }
+    : { kind, step: 'download', restoreFrom };
 }
 
 /** Begins to make the standby copy of each volume its data. */

@@ -144,7 +144,8 @@ function asOfMsOf(view: StoreView, volume: Operating, nowMs: number): number {
     const aside = asides?.find(({ path }) => path === restoreFrom.asidePath);
     return formerAsOfMs(data.replacement, snapshotMsOf(aside, data.replacement.former?.mark));
   }
-  return failoverAsOfMs(view, volume, nowMs) ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
+  const replayedMs = view.volumes.get(operation.logTarget?.database ?? '')?.operation?.status?.asOfMs;
+  return failoverAsOfMs(view, volume, nowMs) ?? replayedMs ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
 }
 
 /** Whether the volume's last restore has failed at the dump of one of the others. An undo must take all of them back to the same time. */

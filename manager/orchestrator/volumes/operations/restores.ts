@@ -3,12 +3,13 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { INHERITED_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { LogTarget } from '#proto/types/volumes/database-log.ts';
 import { folderOfLoss } from '#proto/types/volumes/losses.ts';
 import type { BackupChoice, Volume, WriteLoss } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { uidPrefixOf } from '../unused.ts';
-import { asGroup, whyNoRepository } from './begin.ts';
+import { asGroup, firstStepOfRestore, whyNoRepository } from './begin.ts';
 import { groupOf } from './group.ts';
 import { findLoss } from './losses.ts';
 import { lossOf, whyNoTarget } from './nodes.ts';
@@ -24,6 +25,8 @@ import { chooseTarget } from './target.ts';
 export interface RestoreItem extends BackupChoice {
   /** The name of a new volume that gets the backup. */
   readonly as?: string;
+  /** `database` is the name of another item, or of this one. */
+  readonly logTarget?: LogTarget;
 }
 
 export interface RestoreRequest {
@@ -44,8 +47,6 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
   const id = nextOperationId(view, volumes);
   const common = {
     id,
-    kind: 'restore',
-    step: 'download',
     reason: REQUESTED,
     ...asGroup(volumes),
   } as const;
@@ -53,7 +54,7 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
   const along = volumes.map((volume) => volume.id);
   const nodes = new Map<string, NodeId>();
   const rows = targets.map(({ item, volume }) => {
-    const { as: _, ...restoreFrom } = item;
+    const { as: _, logTarget: _target, ...restoreFrom } = item;
     const company = companyOf(view, item.volume);
     const nodeId = nodeFor(
       view,
@@ -64,9 +65,24 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
     );
     nodes.set(company, nodeId);
     const stamp = volume.data ? nextGeneration(volume.data.stamp) : first;
-    return begun(volume, { ...common, nodeId, stamp, restoreFrom }, context.nowMs);
+    return begun(
+      volume,
+      { ...common, nodeId, stamp, ...firstStepOfRestore(restoreFrom, logTargetOf(item, items)) },
+      context.nowMs,
+    );
   });
   return started(rows.map(put));
+}
+
+/** All volumes of a restore take the same steps. */
+function logTargetOf({ logTarget }: RestoreItem, items: readonly RestoreItem[]): LogTarget | undefined {
+  if (logTarget === undefined) return items.some((each) => each.logTarget) ? {} : undefined;
+  const database = items.find(({ volume }) => volume === logTarget.database);
+  if (database?.logTarget === undefined || items.some(({ asidePath }) => asidePath !== undefined))
+    throw invalid(
+      `a replay needs a backup of volume ${logTarget.database} in the same restore, and no AsidePath`,
+    );
+  return { ...database.logTarget, database: database.as ?? database.volume };
 }
 
 /** Returns the same value for volumes that share tasks. Nothing tells that of unused ones, so they all stay together. */

@@ -53,6 +53,9 @@ export function simulatedRunners(
     'outlast-lease': leases.waitOut,
     replay: () => Promise.reject(new Error('this node cannot replay a log')),
     download: steps.download,
+    // No simulated database has an archive.
+    'download-base': steps.download,
+    'roll-forward': async () => ({}),
     // No simulated volume has a restore command.
     load: async () => ({}),
   };
