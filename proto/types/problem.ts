@@ -20,6 +20,7 @@ export const PROBLEM_KINDS = [
   'socket-limited',
   'server-errors',
   'rolled-back',
+  'image-outdated',
   'job-failed',
   'job-overdue',
   'job-due',

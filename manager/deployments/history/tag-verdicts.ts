@@ -50,9 +50,11 @@ export function updatesOf(
   return new Map(entries);
 }
 
-function serviceCommand({ service, tag, kind }: TagUse): string {
+/** A stored login may have expired. */
+function serviceCommand({ service: { spec }, tag, kind }: TagUse): string {
+  const login = spec.task.container.registryAuth ? ' --with-registry-auth' : '';
   return kind === 'image'
-    ? `shoal service update --image ${tag} ${service.spec.name}`
+    ? `shoal service update --image ${tag}${login} ${spec.name}`
     : 'shoal deploy --pull-bases';
 }
 

@@ -16,6 +16,7 @@ import { dueJobProblemOf } from './due-jobs.ts';
 import { exposedBackupProblems } from './exposed-backups.ts';
 import { failoverProblems } from './failovers.ts';
 import { firstStartProblems } from './first-starts.ts';
+import { outdatedImageProblems } from './images.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
 import { lossProblems } from './losses.ts';
@@ -73,6 +74,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...firstStartProblems(view),
     ...ofServices,
     ...deploymentProblems(context),
+    ...outdatedImageProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => lossProblems(context, volume)),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(counted, volume)),
     ...[...view.volumes.all()].flatMap((volume) => logProblemOf(context, volume) ?? []),
