@@ -30,8 +30,15 @@ export function socketUrl(target: string): string {
   return url.href;
 }
 
-export function readSession(): Promise<SessionView> {
-  return request('GET /shoal/access/session', timely());
+/** Settles when the last login of this page has its reply. */
+let lastLogin: Promise<unknown> = Promise.resolve();
+
+/** A login may end the session that it replaces. That must not look like a revocation, so this waits for the new one. */
+export async function readSession(): Promise<SessionView> {
+  const awaited = lastLogin;
+  await awaited;
+  const session = await request('GET /shoal/access/session', timely());
+  return awaited === lastLogin ? session : await readSession();
 }
 
 /**
@@ -63,8 +70,10 @@ export async function resumeSession(): Promise<Arrival> {
 }
 
 export async function logIn(proof: Proof): Promise<IdentityView> {
+  const login = request('POST /shoal/access/session', { body: proof, ...timely() }).then(opened);
+  lastLogin = login.catch(() => undefined);
   try {
-    return opened(await request('POST /shoal/access/session', { body: proof, ...timely() }));
+    return await login;
   } catch (error) {
     // The manager's one refusal speaks of commands.
     throw error instanceof ApiError && error.status === 401 ? new ApiError(401, refusalOf(proof)) : error;
