@@ -13,7 +13,7 @@ import { Badge } from '../../parts/badge.ts';
 import type { Content } from '../../parts/html.ts';
 import { html } from '../../parts/html.ts';
 import { Page, Tabs, type ViewProps } from '../../parts/page.ts';
-import { loaded, Notice } from '../../parts/states.ts';
+import { Forbidden, loaded, Notice } from '../../parts/states.ts';
 import { Time } from '../../parts/time.ts';
 import { LogViewer } from '../logs/viewer.ts';
 import { abortButton, removePreviewButton, rollBackButton } from './actions.ts';
@@ -81,6 +81,6 @@ function sections(wanted: string, props: StackProps): Content {
   return [h(Tabs, { tabs, current }), h(views[current], props)];
 }
 
-function StackLogs({ stack }: StackProps): Content {
-  return h(LogViewer, { names: [stack] });
+function StackLogs({ stack, project }: StackProps): Content {
+  return may('logs', project) ? h(LogViewer, { names: [stack] }) : h(Forbidden, {});
 }
