@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
+import type { FolderSize } from '#proto/types/volumes/volume.ts';
 
 export interface SizesModules {
   readonly measure: (name: string) => Promise<number>;
@@ -16,7 +17,7 @@ const BUSY_SHARE_MAX = 0.01;
 
 interface Entry {
   readonly key: string;
-  bytes?: number;
+  size?: FolderSize;
   cancel?: () => void;
 }
 
@@ -30,8 +31,8 @@ export class VolumeSizes implements Disposable {
     this.#modules = modules;
   }
 
-  of(name: string): number | undefined {
-    return this.#entries.get(name)?.bytes;
+  of(name: string): FolderSize | undefined {
+    return this.#entries.get(name)?.size;
   }
 
   /** Keeps measuring a volume. Another `key` means another folder, whose size is unknown; undefined ends the measuring. */
@@ -60,7 +61,7 @@ export class VolumeSizes implements Disposable {
     if (!isTracked()) return;
     const startedMs = clock.monotonicMs();
     try {
-      entry.bytes = await measure(name);
+      entry.size = { measuredAtMs: Math.floor(clock.wallMs()), sizeBytes: await measure(name) };
     } catch (err) {
       log.debug('cannot measure a volume', { volume: name, err });
     }

@@ -4,6 +4,7 @@ import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { AssignedOperation, AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { awaitsWitnesses } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
+import type { FolderSize } from '#proto/types/volumes/volume.ts';
 import type { LocalVolume, VolumeContainer } from './disk.ts';
 import { Marker } from './marker.ts';
 import {
@@ -87,11 +88,11 @@ export class VolumeKeeper implements AsyncDisposable {
     return !isBusy && !folder && !hasDriver && !staging && !standby && !removed && asides.length === 0;
   }
 
-  report(sizeBytes: number | undefined): ReportedVolume | undefined {
+  report(size: FolderSize | undefined): ReportedVolume | undefined {
     if (this.#local === undefined) return undefined;
     const facts = this.#facts(this.#local);
     const status = this.#step?.performs(ownOperation(facts)) ? this.#step.status : undefined;
-    return reportOf(this.#name, facts, { status, sizeBytes });
+    return reportOf(this.#name, facts, { status, size });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

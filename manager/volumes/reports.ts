@@ -6,12 +6,14 @@ import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { isOlder, newestOf } from '#proto/types/volumes/copies.ts';
 import { LOSSES_MAX } from '#proto/types/volumes/losses.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
-import type {
-  AsideFolder,
-  OperationStatus,
-  VolumeBackup,
-  VolumeCopy,
-  VolumeFolder,
+import {
+  type AsideFolder,
+  type FolderSize,
+  type OperationStatus,
+  SIZE_TIMES,
+  type VolumeBackup,
+  type VolumeCopy,
+  type VolumeFolder,
 } from '#proto/types/volumes/volume.ts';
 import { withWitnessReport } from '../orchestrator/volumes/copy-check.ts';
 import { confirmed } from '../orchestrator/volumes/data.ts';
@@ -26,6 +28,7 @@ import {
 } from '../orchestrator/volumes/operations/operation.ts';
 import { withoutData } from '../orchestrator/volumes/operations/remove.ts';
 import type { Update } from '../store/changes.ts';
+import { managersRun } from '../store/releases.ts';
 import { compareTexts } from '../store/tree.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreView } from '../store/view.ts';
@@ -49,6 +52,8 @@ const TEXT_CHARS_MAX = 2_048;
 /** A size that differs from the stored one by less than this share, or these bytes, causes no write. */
 const SIZE_SHARE_MIN = 0.05;
 const SIZE_BYTES_MIN = 64 * 1024;
+/** After this time it does, for followed data only: a global service has a folder on every node. */
+const SIZE_AGE_MS_MAX = 3_600_000;
 
 /** Returns a report with texts and lists cut to their limits. Throws INVALID_ARGUMENT if it has too many names. */
 export function boundedReport(volumes: readonly ReportedVolume[]): ReportedVolume[] {
@@ -129,6 +134,7 @@ export function planReport(view: StoreView, { nodeId, volumes }: NodeReport, now
       nodeId,
       nowMs: Math.floor(nowMs),
       wasRestored,
+      storesTimes: managersRun(view, SIZE_TIMES.release),
     });
     return sameValue(before, row) ? [] : { row, version: stored?.version ?? 0 };
   });
@@ -158,6 +164,8 @@ interface Received extends ReportedVolume {
   readonly nowMs: number;
   /** The managers have continued from a backup, or by force. */
   readonly wasRestored: boolean;
+  /** All managers can read when a size was measured. */
+  readonly storesTimes: boolean;
 }
 
 function reportedRow(row: VolumeRow, report: Received): VolumeRow {
@@ -205,17 +213,19 @@ function withConfirmation(row: VolumeRow, { nodeId, folder }: Received): VolumeR
     : row;
 }
 
-function copyOf(row: VolumeRow, { nodeId, folder, asides, hasStandby, wasRestored }: Received): VolumeCopy[] {
+function copyOf(row: VolumeRow, report: Received): VolumeCopy[] {
+  const { nodeId, folder, asides, hasStandby, wasRestored, storesTimes } = report;
   const others = { nodeId, asides, ...(hasStandby && { hasStandby }) };
   if (folder === undefined) return asides.length === 0 && !hasStandby ? [] : [others];
   const stored = row.copies.find((copy) => copy.nodeId === nodeId)?.folder;
-  const { stamp, labels, sizeBytes: _measured, ...rest } = folder;
-  const sizeBytes = settledSize(stored, folder);
+  const { stamp, labels, sizeBytes: _measured, measuredAtMs: _at, ...rest } = folder;
+  const { sizeBytes, measuredAtMs } = settledSize(stored, folder, storesTimes);
   const labelled = row.copies.filter((copy) => copy.nodeId !== nodeId && copy.folder?.labels);
   const accepted = {
     ...rest,
     ...(stamp && (wasRestored || !claimsData(row, nodeId, folder)) && { stamp }),
     ...(sizeBytes !== undefined && { sizeBytes }),
+    ...(measuredAtMs !== undefined && storesTimes && { measuredAtMs }),
     ...(labels && labelled.length < LABELLED_COPIES_MAX && { labels }),
   };
   return [{ ...others, folder: accepted }];
@@ -230,17 +240,23 @@ function claimsData({ data, operation }: VolumeRow, nodeId: NodeId, { stamp }: V
   return stamp.generation > data.stamp.generation && nodeId !== data.nodeId && nodeId !== operation?.nodeId;
 }
 
-/** Keeps the stored size of the same folder until it is measured again and has changed noticeably. */
+/** Keeps the stored size of the same folder until it is measured again and has changed noticeably, or has become old. */
 function settledSize(
   stored: VolumeFolder | undefined,
-  { stamp, sizeBytes }: VolumeFolder,
-): number | undefined {
+  reported: VolumeFolder,
+  storesTimes: boolean,
+): FolderSize {
+  const { stamp, sizeBytes, measuredAtMs } = reported;
+  if (stored?.sizeBytes === undefined || !sameValue(stored.stamp, stamp)) return reported;
+  if (sizeBytes === undefined) return stored;
   // The first files count however small they are: a folder with files must not be shown as empty.
-  if (stored?.sizeBytes === 0 && sizeBytes) return sizeBytes;
-  if (stored?.sizeBytes === undefined || !sameValue(stored.stamp, stamp)) return sizeBytes;
-  const toleranceBytes = Math.max(SIZE_BYTES_MIN, stored.sizeBytes * SIZE_SHARE_MIN);
-  const isChanged = sizeBytes !== undefined && Math.abs(sizeBytes - stored.sizeBytes) >= toleranceBytes;
-  return isChanged ? sizeBytes : stored.sizeBytes;
+  const toleranceBytes =
+    stored.sizeBytes === 0 ? 1 : Math.max(SIZE_BYTES_MIN, stored.sizeBytes * SIZE_SHARE_MIN);
+  const ageMs =
+    storesTimes && stamp && measuredAtMs ? Math.abs(measuredAtMs - (stored.measuredAtMs ?? 0)) : 0;
+  return Math.abs(sizeBytes - stored.sizeBytes) >= toleranceBytes || ageMs >= SIZE_AGE_MS_MAX
+    ? reported
+    : stored;
 }
 
 function withOwnStatus(row: VolumeRow, { nodeId, status, nowMs }: Received): VolumeRow {

@@ -43,6 +43,7 @@ import { getsStandby } from '../orchestrator/volumes/operations/standby.ts';
 import { isOlderThanStop } from '../orchestrator/volumes/operations/standby-writers.ts';
 import { whyStopWaits } from '../orchestrator/volumes/operations/stop.ts';
 import { recoveryOf, restorableBackupOf } from '../orchestrator/volumes/recovery.ts';
+import { sizeView } from '../orchestrator/volumes/size-view.ts';
 import { ownFoldersOf } from '../orchestrator/volumes/users.ts';
 import type { StoreView } from '../store/view.ts';
 import { wholeOf } from '../store/view.ts';
@@ -138,12 +139,11 @@ function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<Vo
   const notLoaded = whyNotLoaded(view, volume);
   const recovery = recoveryOf(view, volume);
   const isRebuilt = recovery?.verb === 'restore' && witnessesOf(view, volume).length > 0;
-  const sizeBytes = dataFolderOf(volume)?.sizeBytes;
   return {
     ...(nodeId && { Node: nodeNameOf(view.nodes, nodeId), NodeID: nodeId }),
     Generation: stamp.generation,
     ...(notLoaded && { NotLoaded: notLoaded }),
-    ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+    ...sizeView(dataFolderOf(volume)),
     ...(recovery && !isRebuilt && { Recovery: recovery.verb }),
     BackupMode: backupModeOf(settingLabelsOf(view, volume)),
     OnNodeLoss: nodeLossPolicyOf(view, volume).action,
@@ -225,7 +225,7 @@ function copyViews(
     Kind: data === undefined || isUsed ? 'local' : 'stray',
     Node,
     ...(folder.stamp && { Generation: folder.stamp.generation }),
-    ...(folder.sizeBytes !== undefined && { SizeBytes: folder.sizeBytes }),
+    ...sizeView(folder),
   };
   return [own, ...others];
 }

@@ -1,4 +1,5 @@
 import { operation } from './operation.ts';
+import type { SizeView } from './volumes.ts';
 
 /** The response of POST /shoal/plan. */
 export interface PlanView {
@@ -70,7 +71,7 @@ export interface TaskPlan {
 }
 
 /** What changes for one followed volume, in the response of POST /shoal/plan. */
-export interface VolumePlan {
+export interface VolumePlan extends SizeView {
   readonly Name: string;
   /**
    * - create: starts empty. adopt: a directory that exists is followed from now on. unfollow: tasks no longer follow the data.
@@ -91,7 +92,6 @@ export interface VolumePlan {
   /** Names of the data's node before and after the change. */
   readonly From?: string;
   readonly To?: string;
-  readonly SizeBytes?: number;
   readonly Reason?: string;
 }
 

@@ -23,8 +23,15 @@ export interface BackupView {
 
 /* The replies of the routes below /shoal/volumes. Nodes appear by name, or by id after they have left the swarm. */
 
+/** The size of a directory. Both are absent until its node has measured it. */
+export interface SizeView {
+  readonly SizeBytes?: number;
+  /** When it had that size. Nodes before 0.7.0 do not tell. */
+  readonly MeasuredAt?: string;
+}
+
 /** The response of GET /shoal/volumes/{name}; GET /shoal/volumes returns a list of them, sorted by name. */
-export interface VolumeView {
+export interface VolumeView extends SizeView {
   readonly Name: string;
   readonly State: VolumeStateWord;
   /** What the state means for tasks, and the ways out; present if the operator has to know or to act. */
@@ -35,8 +42,6 @@ export interface VolumeView {
   readonly Node?: string;
   readonly NodeID?: string;
   readonly Generation?: number;
-  /** Absent until the node has measured it. */
-  readonly SizeBytes?: number;
   /** Why the data has not left a node that is drained, unsuitable or lost. */
   readonly CannotMove?: string;
   /** Present while the dump of a restored backup is not loaded: what happens next, or what to do. */
@@ -186,7 +191,7 @@ interface LastBackupView {
   readonly Warning?: string;
 }
 
-export interface CopyView {
+export interface CopyView extends SizeView {
   /**
    * - local: the node's own directory of a volume that is not followed, or of a task that is not bound.
    * - stray: a directory beside the followed data, which no task gets.
@@ -195,7 +200,6 @@ export interface CopyView {
   readonly Kind: 'local' | 'stray' | 'aside';
   readonly Node: string;
   readonly Generation?: number;
-  readonly SizeBytes?: number;
   /** For a directory that was set aside: where it is on its node, since when, and when the node deletes it, if ever. */
   readonly Path?: string;
   readonly Since?: string;

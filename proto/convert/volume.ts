@@ -10,6 +10,7 @@ import {
   withStoredStep,
 } from '../types/volumes/steps.ts';
 import type * as types from '../types/volumes/volume.ts';
+import { SIZE_TIMES } from '../types/volumes/volume.ts';
 import { backup, line, mark, stamp } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
@@ -165,6 +166,7 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
 const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('directory of a volume', {
   stamp: optional(stamp),
   sizeBytes: optional(uint64),
+  measuredAtMs: optional(since(SIZE_TIMES, uint64)),
   hasDriver: optional(flag),
   mark: optional(mark),
   isOutdated: optional(flag),

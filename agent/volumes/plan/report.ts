@@ -1,18 +1,15 @@
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
-import type { OperationStatus, VolumeFolder } from '#proto/types/volumes/volume.ts';
+import type { FolderSize, OperationStatus, VolumeFolder } from '#proto/types/volumes/volume.ts';
 import { hasData, isOutdated, type VolumeFacts } from './next-change.ts';
 
 /** Returns what the managers learn of a name; undefined if there is nothing to tell. */
 export function reportOf(
   name: string,
   facts: Omit<VolumeFacts, 'self'>,
-  {
-    status,
-    sizeBytes,
-  }: { readonly status: OperationStatus | undefined; readonly sizeBytes: number | undefined },
+  { status, size }: { readonly status: OperationStatus | undefined; readonly size: FolderSize | undefined },
 ): ReportedVolume | undefined {
   const { local } = facts;
-  const folder = folderOf(facts, sizeBytes);
+  const folder = folderOf(facts, size);
   // The folder is still there if the daemon was killed before it could remove it.
   const removed = hasData(local, local.removed) ? undefined : local.removed;
   const hasStandby = local.standby !== undefined || (local.staging?.kind === 'standby' && !folder);
@@ -28,7 +25,7 @@ export function reportOf(
   };
 }
 
-function folderOf(facts: Omit<VolumeFacts, 'self'>, sizeBytes: number | undefined): VolumeFolder | undefined {
+function folderOf(facts: Omit<VolumeFacts, 'self'>, size: FolderSize | undefined): VolumeFolder | undefined {
   const { local } = facts;
   // Also if no service uses it: a project may take each name that the managers do not know, and options can mount any path.
   if (local.hasDriver) return { hasDriver: true };
@@ -39,6 +36,6 @@ function folderOf(facts: Omit<VolumeFacts, 'self'>, sizeBytes: number | undefine
     ...(mark && { mark }),
     ...(isOutdated(facts) && { isOutdated: true }),
     ...(labels && { labels }),
-    ...(sizeBytes !== undefined && { sizeBytes }),
+    ...size,
   };
 }

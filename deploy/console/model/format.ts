@@ -61,3 +61,9 @@ export function escapeOf(char: string): string {
   const code = char.charCodeAt(0).toString(16);
   return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`;
 }
+
+/** Returns `150 MiB, 8 min ago`. Without a time, it is only the size. */
+export function measuredText(bytes: number, measuredAt: string | undefined, nowMs: number): string {
+  if (measuredAt === undefined) return bytesText(bytes);
+  return `${bytesText(bytes)}, ${relativeText(Math.min(Date.parse(measuredAt), nowMs), nowMs)}`;
+}

@@ -3,7 +3,7 @@ import type { Prepared } from '#proto/api/client.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { request } from '../client/api.ts';
-import { bytesText, counted } from '../model/format.ts';
+import { counted, measuredText } from '../model/format.ts';
 import { noticesOf } from '../model/notices.ts';
 import { type Content, html } from './html.ts';
 import { Notice } from './states.ts';
@@ -39,7 +39,7 @@ export function shownPlan(plan: PlanView, { own = [], notice }: PlanTexts = {}):
   const notices = [...(notice === undefined ? noticesOf(plan) : [notice]), ...own];
   return h(PlanLines, {
     notices,
-    lines: planLines({ ...plan, Warnings: [] }, bytesText),
+    lines: planLines({ ...plan, Warnings: [] }, (bytes, at) => measuredText(bytes, at, Date.now())),
     warnings: warningsOf(plan),
   });
 }

@@ -1,10 +1,10 @@
 import type { VolumePlan } from '#proto/api/plans.ts';
-import type { NodeId } from '#proto/types/ids.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
 import { recoveryText } from './recovery.ts';
+import { sizeView } from './size-view.ts';
 
 /** Returns the volumes that differ between two views. `obstacles` has, by name, why a volume cannot leave its node. */
 export function volumeDifferences(
@@ -26,14 +26,13 @@ export function volumeDifferences(
         : undefined);
     const action = dataAction(old, now) ?? (isLost ? 'lose' : reason ? 'stay' : userAction(old, now));
     if (action === undefined) return [];
-    const sizeBytes = sizeOf(old, from ?? to);
     return [
       {
         Name: name,
         Action: action,
         ...(from && { From: nodeNameOf(before.nodes, from) }),
         ...(to && { To: nodeNameOf(after.nodes, to) }),
-        ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+        ...sizeView(old?.copies.find(({ nodeId }) => nodeId === (from ?? to))?.folder),
         ...(reason !== undefined && { Reason: reason }),
       },
     ];
@@ -56,8 +55,4 @@ function dataAction(old: Volume | undefined, now: Volume | undefined): VolumePla
 
 function userAction(old: Volume | undefined, now: Volume | undefined): 'keep' | undefined {
   return now?.data?.nodeId && now.users.length === 0 && old?.users.length ? 'keep' : undefined;
-}
-
-function sizeOf(volume: Volume | undefined, nodeId: NodeId | undefined): number | undefined {
-  return volume?.copies.find((copy) => copy.nodeId === nodeId)?.folder?.sizeBytes;
 }

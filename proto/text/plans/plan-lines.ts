@@ -3,10 +3,12 @@ import { humanSize } from '../../base/bytes.ts';
 
 export const INCOMPLETE = 'The forecast ended early: more tasks will change.';
 
+type SizeText = (bytes: number, measuredAt: string | undefined) => string;
+
 /** Returns a plan as text, one line for each object, task and volume that changes. */
 export function planLines(
   { Objects, Services, Volumes = [], Complete, Warnings = [] }: PlanView,
-  sizeText = humanSize,
+  sizeText: SizeText = (bytes) => humanSize(bytes),
 ): string[] {
   const lines = [
     ...Warnings,
@@ -40,8 +42,8 @@ export function taskLine({ Name, Action, From, To, Reason, Stays }: TaskPlan): s
 }
 
 export function volumeLine(
-  { Name, Action, From, To, SizeBytes, Reason }: VolumePlan,
-  sizeText = humanSize,
+  { Name, Action, From, To, SizeBytes, MeasuredAt, Reason }: VolumePlan,
+  sizeText: SizeText = (bytes) => humanSize(bytes),
 ): string {
   const texts: Record<VolumePlan['Action'], string> = {
     create: `create on ${To}`,
@@ -55,6 +57,6 @@ export function volumeLine(
     stay: `cannot leave ${To}`,
     lose: `unavailable until ${To} returns`,
   };
-  const size = SizeBytes === undefined ? '' : ` (${sizeText(SizeBytes)})`;
+  const size = SizeBytes === undefined ? '' : ` (${sizeText(SizeBytes, MeasuredAt)})`;
   return `volume ${Name}${size}: ${texts[Action]}${Reason === undefined ? '' : `: ${Reason}`}`;
 }

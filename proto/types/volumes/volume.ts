@@ -236,6 +236,10 @@ export interface VolumeCopy {
   readonly hasStandby?: boolean;
 }
 
+export const SIZE_TIMES = { release: '0.7.0', what: 'the time of the size of a volume' } as const;
+
+export type FolderSize = Pick<VolumeFolder, 'sizeBytes' | 'measuredAtMs'>;
+
 /** The folder that containers on the node get. */
 export interface VolumeFolder {
   readonly stamp?: VolumeStamp;
@@ -244,6 +248,8 @@ export interface VolumeFolder {
   readonly isOutdated?: boolean;
   /** Absent until measured. */
   readonly sizeBytes?: number;
+  /** When the folder had that size, by its node's clock. */
+  readonly measuredAtMs?: number;
   readonly labels?: LabelMap;
   /** The node's volume of this name has mount options or a plugin, so its data is not the node's. It gets no stamp. */
   readonly hasDriver?: boolean;

@@ -234,7 +234,9 @@ test('audit: a terminal is found by its service, and pages neither repeat nor sk
   const names = Array.from({ length: 230 }, (_, at) => `file-${at}`);
   const client = clientOf(cluster.node('m1'));
   // At once, so that many records have one time.
-  await Promise.all(names.map((Name) => client.call('POST', '/configs/create', { body: { Name, Data: 'eA==' } })));
+  await Promise.all(
+    names.map((Name) => client.call('POST', '/configs/create', { body: { Name, Data: 'eA==' } })),
+  );
   await visit('/audit?action=config.create');
   const shown = page.getByRole('link', { name: /^file-/ });
   const seen = await shown.allTextContents();

@@ -62,6 +62,7 @@ test('drain: the dialog is red while the database cannot leave, and green only w
   const running = (): Promise<string[]> => cluster.lines(own, 'ps', '-q', '--filter', 'name=orders');
   await cluster.docker('m1', 'node', 'update', '--availability', 'pause', other);
   await visit(`/nodes/${own}`);
+  await page.getByText(/^measured (now|.* ago)$/).waitFor();
   await button(page, 'Drain').click();
   await button(dialog, 'Drain').click();
   await dialog.getByRole('alert').getByText('cannot finish, so keep its server running').waitFor();

@@ -103,7 +103,7 @@ const data = object<types.VolumeData>(
 );
 const folder = object<types.VolumeFolder>(
   {},
-  { stamp, sizeBytes: count, labels: textMap, hasDriver: flag, mark, isOutdated: flag },
+  { stamp, sizeBytes: count, measuredAtMs: count, labels: textMap, hasDriver: flag, mark, isOutdated: flag },
 );
 const asides = shortList(
   object<types.AsideFolder>(

@@ -1,9 +1,9 @@
 import { prepared } from '#proto/api/client.ts';
 import type { RestorePlan } from '#proto/api/restores.ts';
-import type { BackupView, OutcomeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
+import type { BackupView, OutcomeView, SizeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
 import { isGone, isLost } from '#proto/text/volumes.ts';
 import { acceptanceOf } from '#proto/types/acceptance.ts';
-import { bytesText, durationText } from '../format.ts';
+import { durationText } from '../format.ts';
 import type { State, Tone } from '../tones.ts';
 import { type Change, shoalCommand } from './changes.ts';
 
@@ -37,20 +37,15 @@ export function listedVolumes(volumes: readonly VolumeView[]): VolumeView[] {
 }
 
 /** Returns the nodes that have the data, and its size. A volume that is not followed has a folder on each of its nodes. */
-export function placeOf(volume: VolumeView): {
-  readonly nodes: string[];
-  readonly bytes: number | undefined;
-} {
+export function placeOf(volume: VolumeView): SizeView & { readonly nodes: string[] } {
   const folders = volume.Followed ? [volume] : volume.Copies.filter(({ Kind }) => Kind === 'local');
   const sizes = folders.flatMap(({ SizeBytes }) => SizeBytes ?? []);
+  const [oldest] = folders.flatMap(({ MeasuredAt }) => MeasuredAt ?? []).sort();
   return {
     nodes: folders.flatMap(({ Node }) => Node ?? []),
-    bytes: sizes.length === 0 ? undefined : sizes.reduce((sum, bytes) => sum + bytes),
+    ...(sizes.length > 0 && { SizeBytes: sizes.reduce((sum, bytes) => sum + bytes) }),
+    ...(oldest !== undefined && { MeasuredAt: oldest }),
   };
-}
-
-export function sizeText(bytes: number | undefined): string {
-  return bytes === undefined ? '–' : bytesText(bytes);
 }
 
 export function repositoryOf({ Settings }: VolumeView): string | undefined {

@@ -1,13 +1,12 @@
 import { h } from 'preact';
 import type { NodeJson } from '#proto/api/docker.ts';
 import type { LoadView } from '#proto/api/observing.ts';
-import type { VolumeView } from '#proto/api/volumes.ts';
+import type { SizeView, VolumeView } from '#proto/api/volumes.ts';
 import { useParameter } from '../../client/address.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { useLoad } from '../../client/use-load.ts';
 import { objectHref } from '../../model/address.ts';
-import { bytesText } from '../../model/format.ts';
 import { volumeState } from '../../model/lists/volumes.ts';
 import { RESOURCES, type Resource, summaryOf, usageOf } from '../../model/node/node.ts';
 import { type TaskRow, taskRows } from '../../model/node/tasks.ts';
@@ -16,6 +15,7 @@ import { Card, Facts } from '../../parts/card.ts';
 import { Choice } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Meter } from '../../parts/meter.ts';
+import { measuredSize } from '../../parts/size.ts';
 import { Empty, loaded } from '../../parts/states.ts';
 import { type Column, Table } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
@@ -110,17 +110,15 @@ function Volumes({ node }: { readonly node: NodeJson }): Content {
   const { name } = summaryOf(node);
   const volumes = useApi('GET /shoal/volumes', { on: ['volume', 'node'] });
   const itemsOf = (volume: VolumeView): Content[] => {
-    const item = (mark: Content, bytes: number | undefined): Content => html`
+    const item = (mark: Content, size: SizeView): Content => html`
       <li class="row">
         <a href=${objectHref('volume', volume.Name)}><b>${volume.Name}</b></a>${mark}
-        <span class="muted end">${bytes !== undefined && bytesText(bytes)}</span>
+        <span class="muted end">${measuredSize(size)}</span>
       </li>`;
-    const copies = volume.Copies.filter(({ Node }) => Node === name).map(({ Kind, SizeBytes }) =>
-      item(html`<span class="tag">${Kind}</span>`, SizeBytes),
+    const copies = volume.Copies.filter(({ Node }) => Node === name).map((copy) =>
+      item(html`<span class="tag">${copy.Kind}</span>`, copy),
     );
-    return volume.NodeID === node.ID
-      ? [item(h(Badge, volumeState(volume)), volume.SizeBytes), ...copies]
-      : copies;
+    return volume.NodeID === node.ID ? [item(h(Badge, volumeState(volume)), volume), ...copies] : copies;
   };
   const list = loaded(volumes, (all) => {
     const items = all.flatMap(itemsOf);

@@ -12,7 +12,6 @@ import {
   outcomeState,
   placeOf,
   repositoryOf,
-  sizeText,
   volumeState,
 } from '../../model/lists/volumes.ts';
 import { ActionButton } from '../../parts/action.ts';
@@ -21,6 +20,7 @@ import { Card, Facts } from '../../parts/card.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { muted, objectLinks, withDetail } from '../../parts/list.ts';
 import { Page, type ViewProps } from '../../parts/page.ts';
+import { measuredSize } from '../../parts/size.ts';
 import { Empty, loaded, Notice } from '../../parts/states.ts';
 import { type Column, Table } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
@@ -46,7 +46,7 @@ const COPY_COLUMNS: readonly Column<CopyView>[] = [
   {
     heading: 'Size',
     kind: 'number',
-    cell: ({ SizeBytes }) => sizeText(SizeBytes),
+    cell: (copy) => measuredSize(copy) ?? '–',
   },
 ];
 
@@ -128,10 +128,10 @@ function notices(volume: VolumeView): Content {
 }
 
 function dataCard(volume: VolumeView, project: string): Content {
-  const { nodes, bytes } = placeOf(volume);
+  const { nodes, ...size } = placeOf(volume);
   const facts = {
     'Data on': objectLinks('node', nodes),
-    Size: bytes === undefined ? muted('not measured yet') : sizeText(bytes),
+    Size: measuredSize(size) ?? muted('not measured yet'),
     'Used by': objectLinks(
       'service',
       volume.Users.map(({ Service }) => Service),
@@ -188,7 +188,7 @@ const COLUMNS: readonly Column<BackupView>[] = [
   {
     heading: 'Size',
     kind: 'number',
-    cell: ({ SizeBytes }) => (SizeBytes === undefined ? muted('not recorded') : sizeText(SizeBytes)),
+    cell: (backup) => measuredSize(backup) ?? muted('not recorded'),
   },
 ];
 

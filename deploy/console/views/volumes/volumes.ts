@@ -4,11 +4,12 @@ import { operationText } from '#proto/text/volumes.ts';
 import { useApi } from '../../client/use-api.ts';
 import { bytesText } from '../../model/format.ts';
 import { backupFaultsOf } from '../../model/lists/backups.ts';
-import { listedVolumes, placeOf, sizeText, volumeState } from '../../model/lists/volumes.ts';
+import { listedVolumes, placeOf, volumeState } from '../../model/lists/volumes.ts';
 import { Badge } from '../../parts/badge.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { List, ListFilter, muted, objectLinks, withData, withDetail } from '../../parts/list.ts';
 import { Page } from '../../parts/page.ts';
+import { measuredSize } from '../../parts/size.ts';
 import { Empty } from '../../parts/states.ts';
 import type { Column } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
@@ -37,8 +38,8 @@ const COLUMNS: readonly Column<VolumeView>[] = [
   {
     heading: 'Size',
     kind: 'number',
-    cell: (volume) => sizeText(placeOf(volume).bytes),
-    sortBy: (volume) => placeOf(volume).bytes ?? -1,
+    cell: (volume) => measuredSize(placeOf(volume)) ?? '–',
+    sortBy: (volume) => placeOf(volume).SizeBytes ?? -1,
   },
 ];
 

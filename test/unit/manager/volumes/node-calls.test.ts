@@ -56,6 +56,16 @@ test('report: writes nothing if a size has changed little, or is not measured ye
   t.is(lab.view.volumes.get('data')?.copies[0]?.folder?.sizeBytes, 106e6);
 });
 
+test('report: a size is stored with its time, which is renewed once an hour for followed data', async (t) => {
+  await using lab = await labWith(volumeOn('w1'));
+  const times = [];
+  for (const measuredAtMs of [1_000, 1_801_000, 3_601_000]) {
+    await report(lab, 'w1', { folder: { stamp: STAMP, sizeBytes: 100e6, measuredAtMs } });
+    times.push(lab.view.volumes.get('data')?.copies[0]?.folder?.measuredAtMs);
+  }
+  t.deepEqual(times, [1_000, 1_000, 3_601_000]);
+});
+
 test("report: a status counts only from the operation's node, for the current operation and step", async (t) => {
   await using lab = await labWith(volumeOn('w1', { operation: operationOn('w2') }));
   const status = { operationId: 7, step: 'copy', isDone: true, copiedBytes: 5, totalBytes: 5 } as const;

@@ -29,8 +29,8 @@ test('volumes: the data is the followed folder, or else the folders of all nodes
     { Kind: 'local', Node: 'w3', SizeBytes: 3 },
     { Kind: 'aside', Node: 'w4', SizeBytes: 100 },
   ] as const;
-  t.deepEqual(placeOf(volumeView({ Copies })), { nodes: ['w1'], bytes: undefined });
-  t.deepEqual(placeOf(volumeView({ Copies, Followed: false })), { nodes: ['w2', 'w3'], bytes: 5 });
+  t.deepEqual(placeOf(volumeView({ Copies })), { nodes: ['w1'] });
+  t.deepEqual(placeOf(volumeView({ Copies, Followed: false })), { nodes: ['w2', 'w3'], SizeBytes: 5 });
 });
 
 test('volumes: a failed backup, a failed check and damage are each shown', (t) => {
