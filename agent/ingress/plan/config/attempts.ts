@@ -59,6 +59,8 @@ function poolRules(reusesForAll: boolean): Lines {
     `http-request set-var(txn.pool) date${reusesForAll ? '' : ` if ${MAY_REPEAT}`}`,
     `http-request set-var(txn.pool) uuid if ${IS_UPGRADE}`,
     !reusesForAll && `http-request set-header connection close if !${MAY_REPEAT} !${IS_UPGRADE}`,
+    // Keeps that header from the task. Jetty, for one, would respond without chunks, and a truncated body would look complete.
+    !reusesForAll && 'option http-pretend-keepalive',
   ];
 }
 

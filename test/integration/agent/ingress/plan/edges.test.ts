@@ -113,7 +113,22 @@ test('reuse: POSTs share connections to a task only with reuse=all', async (t) =
     }
     return false;
   });
-  t.like(await lab.echo('https://safe.test/', { method: 'POST' }), { headers: { connection: 'close' } });
+  const own = new Set<number>();
+  for (let sent = 0; sent < 20; sent++)
+    own.add((await lab.echo('https://safe.test/', { method: 'POST', body: 'order' })).peerPort);
+  t.is(own.size, 20);
+});
+
+test('reuse: a task is not told that the connection of a POST ends, so that it frames its response', async (t) => {
+  await using lab = new PlanLab();
+  const closed = Promise.withResolvers<string | undefined>();
+  const server = http.createServer({ keepAliveTimeout: 0 }, ({ headers, socket }, response) => {
+    socket.on('close', () => closed.resolve(headers.connection));
+    response.end();
+  });
+  await lab.start([servedRoute('web', [await lab.listen('a', server)])]);
+  t.is(await lab.status('https://web.test/', { method: 'POST', body: 'order' }), 200);
+  t.is(await closed.promise, undefined);
 });
 
 test('heads: an answer may have 64 KiB in many headers', async (t) => {
