@@ -4,6 +4,8 @@ import { code, table } from './configuration.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
 const SOURCES = '{agent,deploy,manager,proto,scheduler}/**/*.ts';
+/** The names of roles and slots look like those of metrics. */
+const OF_POSTGRES = ['**/postgres/**', '**/postgres.ts'];
 /** A call of a method of `Metrics`: type, name, help text, and the names of labels if they follow as the next argument. */
 const DECLARATION =
   /\b(counter|gauge|histogram)\(\s*'(\w+)',\s*'([^']+)'(?:,\s*(\w+))?(?:,\s*\[\s*('[^\]]+)\])?/g;
@@ -14,7 +16,7 @@ const METRIC_NAME = /'((?:shoal|swarm)_\w+)'/g;
  * Throws if the source names a metric whose declaration is not found.
  */
 export function metricsPage(): string {
-  const source = globSync(SOURCES, { cwd: REPO })
+  const source = globSync(SOURCES, { cwd: REPO, exclude: OF_POSTGRES })
     .map((path) => readFileSync(join(REPO, path), 'utf8'))
     .join('\n');
   const rows = new Map([...source.matchAll(DECLARATION)].map((match) => [match[2] ?? '', rowOf(match)]));
