@@ -68,6 +68,11 @@ export class Authorizer {
     return challenge.scheme === 'bearer' || this.#basic() !== undefined;
   }
 
+  /** The scopes that the last challenge has named. */
+  get challengedScopes(): readonly Scope[] | undefined {
+    return this.#challenge?.params['scope']?.split(' ');
+  }
+
   /** Returns the `Authorization` header for these scopes; undefined before the first challenge. */
   async header(scopes: readonly Scope[], signal?: AbortSignal): Promise<string | undefined> {
     const { registrytoken } = this.#credentials;
@@ -139,6 +144,7 @@ interface TokenRequest {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
+  readonly hasSecretBody?: true;
 }
 
 function refreshRequest(
@@ -159,6 +165,7 @@ function refreshRequest(
     url,
     headers: { 'content-type': 'application/x-www-form-urlencoded' },
     body: Buffer.from(form.toString()),
+    hasSecretBody: true,
   };
 }
 

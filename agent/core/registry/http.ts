@@ -27,9 +27,15 @@ export interface HttpRequest {
    */
   readonly body?: (() => AsyncIterable<Uint8Array>) | Uint8Array;
   readonly signal?: AbortSignal | undefined;
+  /** Returns the `Authorization` header for another host to which the request is redirected. */
+  readonly authorizationFor?: (url: URL) => Promise<string | undefined>;
+  /** The body has credentials, so the request follows no redirect to another host. */
+  readonly hasSecretBody?: boolean;
 }
 
 export interface HttpResponse {
+  /** Where the response comes from, if the request was redirected. */
+  readonly redirectedTo?: URL;
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   /** The response body. Either read it or call `drop`, otherwise the connection stays in use. */
@@ -79,11 +85,11 @@ export class HttpClient implements Disposable {
     for (let redirects = 0; ; redirects++) {
       const response = await this.#sendOnce({ ...request, url, headers });
       const next = redirectOf(request.method, url, response);
-      if (!next) return response;
+      if (!next) return redirects === 0 ? response : { ...response, redirectedTo: url };
       response.drop();
       if (redirects === REDIRECTS_MAX)
         throw new ShoalError('UNAVAILABLE', `${url.host}: stopped after ${REDIRECTS_MAX} redirects`);
-      if (!mayShareCredentials(url, next)) headers = withoutCredentials(headers);
+      if (!mayShareCredentials(url, next)) headers = await headersFor(next, request);
       url = next;
     }
   };
@@ -172,10 +178,18 @@ function dropRest(message: IncomingMessage): void {
   });
 }
 
-function withoutCredentials(headers: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(headers).filter(([name]) => name.toLowerCase() !== 'authorization'),
+/** Returns the headers of a request for another host. */
+async function headersFor(url: URL, request: HttpRequest): Promise<Record<string, string>> {
+  if (request.hasSecretBody)
+    throw new ShoalError(
+      'UNAVAILABLE',
+      `${request.url.host} redirects a login to ${url.origin}, which must not get its credentials`,
+    );
+  const others = Object.entries(request.headers ?? {}).filter(
+    ([name]) => name.toLowerCase() !== 'authorization',
   );
+  const authorization = await request.authorizationFor?.(url);
+  return { ...Object.fromEntries(others), ...(authorization !== undefined && { authorization }) };
 }
 
 export interface HttpAgentPoolOpts {

@@ -19,11 +19,19 @@ export interface RequestModules {
 const WAITS_MAX = 5;
 const WAIT_MS_MAX = 60_000;
 
-/** Sends requests to one registry and authenticates them. Credentials are not sent to any other host. */
+/** Other hosts that may ask for a token. */
+const OTHER_HOSTS_MAX = 10;
+
+/**
+ * Sends requests to one registry and authenticates them. Another host to which it redirects gets an anonymous token of its own:
+ * neither that host nor its authorization server sees the credentials.
+ */
 export class RegistryRequests {
   readonly #endpoint: URL;
   readonly #modules: RequestModules;
   readonly #authorizer: Authorizer;
+  /** By origin. */
+  readonly #others = new Map<string, Authorizer>();
 
   constructor(endpoint: URL, credentials: RegistryAuth, modules: RequestModules) {
     this.#endpoint = endpoint;
@@ -36,30 +44,49 @@ export class RegistryRequests {
     const request: HttpRequest = { method: 'GET', url: new URL('/v2/', this.#endpoint), signal };
     const response = await this.#sendWithRetryAfter(request);
     if (response.status !== 200 && response.status !== 401) throw await registryError(request, response);
-    if (response.status === 401) this.#authorizer.acceptChallenge(response);
+    if (response.status === 401) this.#challengerOf(request, response)?.acceptChallenge(response);
     response.drop();
   }
 
   /**
-   * Sends a request. After a 401 response, repeats it once with new authorization, as the token may have expired.
+   * Sends a request. After a 401 response, repeats it once for each host with new authorization, as the token may have expired.
    * Throws RegistryError if the registry refuses the request.
    */
   async send(request: HttpRequest, scopes: readonly Scope[]): Promise<HttpResponse> {
-    const isOwn = mayShareCredentials(this.#endpoint, request.url);
-    const first = await this.#sendOnce(request, isOwn ? scopes : undefined);
-    if (first.status < 300) return first;
-    if (first.status !== 401 || !isOwn || !this.#authorizer.acceptChallenge(first))
-      throw await registryError(request, first);
-    first.drop();
-    const second = await this.#sendOnce(request, scopes);
-    if (second.status < 300) return second;
-    throw await registryError(request, second);
+    const challengers = new Set<Authorizer>();
+    for (;;) {
+      const response = await this.#sendOnce(request, scopes);
+      if (response.status < 300) return response;
+      const challenger = response.status === 401 ? this.#challengerOf(request, response) : undefined;
+      if (challenger === undefined || challengers.has(challenger) || !challenger.acceptChallenge(response))
+        throw await registryError(request, response);
+      challengers.add(challenger);
+      response.drop();
+    }
   }
 
-  async #sendOnce(request: HttpRequest, scopes: readonly Scope[] | undefined): Promise<HttpResponse> {
-    const authorization = scopes && (await this.#authorizer.header(scopes, request.signal));
+  /** Returns the authorizer of the host that has responded. */
+  #challengerOf(
+    request: HttpRequest,
+    { redirectedTo: url = request.url }: HttpResponse,
+  ): Authorizer | undefined {
+    if (mayShareCredentials(this.#endpoint, url)) return this.#authorizer;
+    if (this.#others.size < OTHER_HOSTS_MAX)
+      this.#others.getOrInsertComputed(url.origin, () => new Authorizer({}, this.#modules));
+    return this.#others.get(url.origin);
+  }
+
+  async #sendOnce(request: HttpRequest, scopes: readonly Scope[]): Promise<HttpResponse> {
+    const authorizationFor = async (url: URL): Promise<string | undefined> => {
+      if (mayShareCredentials(this.#endpoint, url))
+        return await this.#authorizer.header(scopes, request.signal);
+      // The repository may have another name there.
+      const other = this.#others.get(url.origin);
+      return await other?.header(other.challengedScopes ?? scopes, request.signal);
+    };
+    const authorization = await authorizationFor(request.url);
     const headers = { ...request.headers, ...(authorization !== undefined && { authorization }) };
-    return await this.#sendWithRetryAfter({ ...request, headers });
+    return await this.#sendWithRetryAfter({ ...request, headers, authorizationFor });
   }
 
   /** Sends a request. If the registry is busy and names a time (`Retry-After`), waits and sends it again. */
