@@ -3,12 +3,13 @@
  * whenever it collects garbage, compiles or waits for a lock, and those overwrite the thread's `errno`.
  */
 import koffi, { type KoffiFunc } from 'koffi';
+import { Limiter } from '#proto/base/limiter.ts';
 
 /** The arguments and the result are those of the C prototype, which TypeScript cannot read. */
 type Call<Result> = (...args: unknown[]) => Result;
 
 export interface CFunction<Result = number> extends Call<Result> {
-  /** Makes the call on another thread. */
+  /** Makes the call on another thread, after earlier calls if there are many. */
   readonly async: (...args: unknown[]) => Promise<{ readonly result: Result; readonly errno: number }>;
 }
 
@@ -16,6 +17,8 @@ const libc = koffi.load('libc.so.6');
 /** A constant, because even the lookup of a property can make V8 allocate. */
 const { errno: errnoOfThread } = koffi;
 let savedErrno = 0;
+/** koffi refuses a call while 256 are unfinished (`max_async_calls`), and counts one until its callback has returned. */
+const asyncCalls = new Limiter(128);
 
 /** Returns the error number of this thread's last synchronous call. Meaningful only if that call failed. */
 export function lastErrno(): number {
@@ -31,7 +34,7 @@ export function libcFunction<Result = number>(prototype: string): CFunction<Resu
     savedErrno = errnoOfThread();
     return result;
   };
-  const async: CFunction<Result>['async'] = (...args) =>
+  const start: CFunction<Result>['async'] = (...args) =>
     new Promise((resolve, reject) => {
       native.async(...args, (error: Error | null, result: Result) => {
         const errno = errnoOfThread();
@@ -39,5 +42,5 @@ export function libcFunction<Result = number>(prototype: string): CFunction<Resu
         else resolve({ result, errno });
       });
     });
-  return Object.assign(call, { async });
+  return Object.assign(call, { async: (...args: unknown[]) => asyncCalls.run(() => start(...args)) });
 }

@@ -30,3 +30,9 @@ test('C library: a call on another thread fails with its own error number', asyn
   t.throws(() => mkfifo('/dev/null/pipe', 0o600), { code: 'ENOTDIR' });
   await t.throwsAsync(sending, { code: 'EBADF' });
 });
+
+test('C library: calls on other threads wait for their turn, however many there are', async (t) => {
+  const close = libcFunction('int close(int)');
+  const calls = await Promise.all(Array.from({ length: 5_000 }, () => close.async(-1)));
+  t.true(calls.every(({ result, errno }) => result === -1 && errno === constants.errno.EBADF));
+});
