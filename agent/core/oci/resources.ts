@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
 import { invalid } from '#proto/base/errors.ts';
 import type { HostConfig } from '../containers/container-types.ts';
+import { weightOf } from '../linux/cgroups/cgroup-update.ts';
 import type { Machine } from '../linux/machine.ts';
 import type { DeviceNumbers } from './devices.ts';
 import { deviceNumbers } from './devices.ts';
@@ -36,12 +37,14 @@ export function resourcesOf(
   const memory = memoryOf(config, machine);
   const cpu = cpuOf(config);
   const blockIO = blockIoOf(config, machine.blockWeight);
+  const weight = machine.cgroupVersion === 2 && config.CpuShares ? weightOf(config.CpuShares) : undefined;
   return {
     devices,
     ...(Object.keys(memory).length > 0 ? { memory } : {}),
     ...(Object.keys(cpu).length > 0 ? { cpu } : {}),
     ...(config.PidsLimit && config.PidsLimit > 0 ? { pids: { limit: config.PidsLimit } } : {}),
     ...(blockIO ? { blockIO } : {}),
+    ...(weight ? { unified: { 'cpu.weight': String(weight) } } : {}),
   };
 }
 

@@ -69,6 +69,8 @@ export interface OciResources {
   readonly cpu?: Readonly<Record<string, number | string>>;
   readonly pids?: { readonly limit: number };
   readonly blockIO?: OciBlockIo;
+  /** Files of cgroup v2, which the runtime writes last. */
+  readonly unified?: Readonly<Record<string, string>>;
 }
 
 type Throttled = { readonly major: number; readonly minor: number; readonly rate: number };

@@ -97,7 +97,10 @@ function limitNow(group: Cgroup): number {
   return text === 'max' ? 0 : Number(text);
 }
 
-/** Converts CPU shares (2 … 262,144) to weights (1 … 10,000) by the OCI runtime's formula. */
+/**
+ * Converts CPU shares to a weight (1 … 10,000) in proportion to the defaults 1024 and 100, as systemd does. Containers then
+ * divide the CPU as with cgroup v1. crun's own conversions change the ratios, and differ between its releases.
+ */
 export function weightOf(shares: number): number {
-  return Math.floor(1 + ((shares - 2) * 9999) / 262_142);
+  return Math.min(10_000, Math.max(1, Math.floor((shares * 100) / 1_024)));
 }

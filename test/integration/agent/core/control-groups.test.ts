@@ -107,7 +107,7 @@ test('limits: the kernel applies the requested values', async (t) => {
   t.is(quota(id), '20000 50000');
   if (isV2 || swap(id) !== undefined) t.is(swap(id), String((isV2 ? 32 : 96) * MIB));
   const group = groupOf(id);
-  t.is(isV2 ? group.read('', 'cpu.weight') : group.read('cpu', 'cpu.shares'), isV2 ? '20' : '512');
+  t.is(isV2 ? group.read('', 'cpu.weight') : group.read('cpu', 'cpu.shares'), isV2 ? '50' : '512');
 });
 
 test('limits: MemorySwap -1 means no limit; limits that were not requested are not set', async (t) => {
@@ -161,7 +161,7 @@ test('update: changes the limits of a running container at once, those of a stop
   await lab.engine.updater.update(id, { CpuShares: 2048, MemoryReservation: 16 * MIB });
   t.like(limits(id), { memory: String(128 * MIB), reservation: shownReservation(16 * MIB) });
   const group = groupOf(id);
-  t.is(isV2 ? group.read('', 'cpu.weight') : group.read('cpu', 'cpu.shares'), isV2 ? '79' : '2048');
+  t.is(isV2 ? group.read('', 'cpu.weight') : group.read('cpu', 'cpu.shares'), isV2 ? '200' : '2048');
   await containers.stop(id, { graceMs: 0 });
   await lab.engine.updater.update(id, { Memory: 96 * MIB });
   await containers.start(id);

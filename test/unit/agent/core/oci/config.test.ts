@@ -199,3 +199,15 @@ test('config: options that only cgroup v1 supports are omitted on v2', (t) => {
   t.deepEqual(memoryOf(1), { limit: 100, swappiness: 7, disableOOMKiller: true });
   t.deepEqual(memoryOf(2), { limit: 100 });
 });
+
+test('config: with cgroup v2, CPU shares keep their ratio to the default weight', (t) => {
+  const weightFor = (CpuShares: number, cgroupVersion: 1 | 2) =>
+    ociConfig(plan({}, { CpuShares }, { machine: { ...machine, cgroupVersion } })).linux.resources.unified?.[
+      'cpu.weight'
+    ];
+  t.deepEqual(
+    [2, 128, 512, 1_024, 2_048, 262_144].map((shares) => weightFor(shares, 2)),
+    ['1', '12', '50', '100', '200', '10000'],
+  );
+  t.is(weightFor(128, 1), undefined);
+});
