@@ -4,7 +4,7 @@ import type { BuildInput, BuildMessage, BuildMessages } from '#proto/rpc/h2/buil
 import { CallbackClient, type CallOpts, type Exchange, type RemoteMethod } from '#proto/rpc/h2/client.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
-import { CHECK_HEALTH, GET_CREDENTIALS } from './session-methods.ts';
+import { CHECK_HEALTH } from './session-methods.ts';
 
 const HEADER = 'x-docker-expose-session-';
 /** How long a build waits for its session, which the client opens at the same time. */
@@ -23,7 +23,8 @@ export class ClientSession {
   readonly id: string;
   /** Identifies the client's folder across builds. Empty if the client has none. */
   readonly sharedKey: string;
-  readonly #methods: ReadonlySet<string>;
+  /** Undefined if the client lists none, as dockerode does. Any method may then be called, and may be UNIMPLEMENTED. */
+  readonly #methods: ReadonlySet<string> | undefined;
   readonly #client: CallbackClient | undefined;
   /** Aborts when the client has disconnected. */
   readonly closed: AbortSignal;
@@ -33,15 +34,14 @@ export class ClientSession {
     const header = (name: string): string => String(headers[HEADER + name] ?? '');
     this.id = header('uuid');
     this.sharedKey = header('sharedkey');
-    // dockerode lists no methods, but serves credentials.
-    const methods = header('grpc-method') || GET_CREDENTIALS.path;
-    this.#methods = new Set(connection ? methods.toLowerCase().split(/,\s*/) : []);
+    const methods = header('grpc-method');
+    this.#methods = methods === '' ? undefined : new Set(methods.toLowerCase().split(/,\s*/));
     this.#client = connection && new CallbackClient(connection);
     this.closed = this.#client?.closed ?? new AbortController().signal;
   }
 
   offers({ path }: { readonly path: string }): boolean {
-    return this.#methods.has(path.toLowerCase());
+    return this.#client !== undefined && (this.#methods?.has(path.toLowerCase()) ?? true);
   }
 
   open<Request extends BuildMessage, Response extends BuildMessage>(

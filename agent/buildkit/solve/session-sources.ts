@@ -168,7 +168,7 @@ export class SessionSources implements BuildSources, Disposable {
       // protobufjs decodes an empty secret as an array.
       return Buffer.from(data);
     } catch (error) {
-      if (error instanceof GrpcError && error.code === 'NOT_FOUND') return undefined;
+      if (error instanceof GrpcError && ['NOT_FOUND', 'UNIMPLEMENTED'].includes(error.code)) return undefined;
       throw error;
     }
   }

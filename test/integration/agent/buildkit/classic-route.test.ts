@@ -89,6 +89,18 @@ test('session with an empty chunked body: serves the files of a build', async (t
   t.is(fileIn(server, server.store.find('app'), 'app/one'), 'one');
 });
 
+test('a session that lists no methods is asked for secrets', async (t) => {
+  const server = await openBuildServer(t);
+  const content =
+    'FROM busybox\nRUN --mount=type=secret,id=token --mount=type=secret,id=absent cat /run/secrets/token > /copy\n';
+  const secrets = { token: 'seesaw' };
+  using _session = await openChunkedSession(server.socket, 'session-1', [{ ...DOCKERFILE, content }], {
+    secrets,
+  });
+  await post(server, 'remote=client-session&session=session-1&t=app');
+  t.is(fileIn(server, server.store.find('app'), 'copy'), 'seesaw');
+});
+
 const CONTEXT = tarOf(
   { name: 'Dockerfile', content: 'FROM busybox\nCOPY one /one\n' },
   { name: 'one', content: 'one' },

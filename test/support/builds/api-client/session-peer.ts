@@ -49,14 +49,15 @@ export function upgradedSocket(
   });
 }
 
-/** Opens a session as dockerode does, whose request has an empty chunked body. */
+/** Opens a session as dockerode does, whose request lists no methods and has an empty chunked body. */
 export async function openChunkedSession(
   socketPath: string,
   id: string,
   files: PeerFiles,
+  opts: SessionOpts = {},
 ): Promise<Disposable> {
-  const headers = { ...sessionHeaders(id, {}), 'Transfer-Encoding': 'chunked' };
-  return serveOn(await upgradedSocket(socketPath, '/session', headers), files, {});
+  const headers = { 'x-docker-expose-session-uuid': id, 'Transfer-Encoding': 'chunked' };
+  return serveOn(await upgradedSocket(socketPath, '/session', headers), files, opts);
 }
 
 /** Opens a session like a build client. */
