@@ -134,7 +134,12 @@ function wait({ containers, modules }: Engine, { ref, query, signal }: ApiReques
   if (condition === undefined) throw invalid(`invalid condition: "${awaitedCondition}"`);
   const container = containers.find(ref);
   const exit = container.wait(condition, signal);
-  const waiting = condition === 'not-running' ? exit : afterOutput(exit, container, modules.clock);
+  // `docker attach` sends its wait before it attaches, and `docker run` afterwards.
+  const sent =
+    condition === 'not-running'
+      ? container.io.laterClientsClosed(exit.catch(() => undefined))
+      : container.io.clientsClosed();
+  const waiting = afterOutput(exit, sent, modules.clock);
   waiting.catch(() => undefined);
   return streamReply('application/json', waitBody(waiting, condition === 'not-running'));
 }
@@ -143,11 +148,14 @@ function wait({ containers, modules }: Engine, { ref, query, signal }: ApiReques
 const OUTPUT_WAIT_MS_MAX = 10 * 60_000;
 
 /**
- * Holds an exit back until the clients that attached before the wait have been sent all output. `docker run` takes a broken
- * stream for its end, so with the exit code in hand it would report success if the daemon stopped before that.
+ * Holds an exit back until all output is `sent`. Docker's client takes a broken stream for its end, so with the exit code in
+ * hand it would report success if the daemon stopped before that.
  */
-async function afterOutput<T>(exit: Promise<T>, { io }: Container, clock: Pick<Clock, 'timer'>): Promise<T> {
-  const sent = io.clientsClosed();
+async function afterOutput<T>(
+  exit: Promise<T>,
+  sent: Promise<unknown>,
+  clock: Pick<Clock, 'timer'>,
+): Promise<T> {
   await exit;
   await unlessLate(sent, OUTPUT_WAIT_MS_MAX, clock);
   return await exit;

@@ -70,7 +70,15 @@ export class ContainerIo {
 
   /** Resolves when the clients that are attached now have closed their attachments. */
   clientsClosed(): Promise<unknown> {
-    return this.#session.clientsClosed();
+    return Promise.all(this.#session.closings());
+  }
+
+  /** Resolves after `exit`, when the clients that attach to this run from now on have closed their attachments. */
+  async laterClientsClosed(exit: Promise<unknown>): Promise<unknown> {
+    const session = this.#session;
+    const earlier = session.closings();
+    await exit;
+    return await Promise.all(session.closings().difference(earlier));
   }
 
   connect(path: string): void {
@@ -104,6 +112,8 @@ export class ContainerIo {
 class Session {
   readonly #stdinOnce: boolean;
   readonly #clients = new Set<Client>();
+  /** Also of clients that still read after the run has ended. */
+  readonly #closings = new Set<Promise<unknown>>();
   #connection: PacketSocket | undefined;
   #waitsForClients = true;
   /** Resolves with the next connection, or with undefined if the run ends without one. */
@@ -120,6 +130,7 @@ class Session {
   attach(): Attachment {
     const client = new Client(() => this.#resumeIfAllKeepUp());
     this.#clients.add(client);
+    this.#closings.add(client.closed.promise);
     const connection = async (): Promise<PacketSocket | undefined> => this.#connection ?? this.#next.promise;
     return {
       output: client,
@@ -129,13 +140,14 @@ class Session {
       },
       close: () => {
         client.closed.resolve();
+        this.#closings.delete(client.closed.promise);
         this.#leave(client);
       },
     };
   }
 
-  clientsClosed(): Promise<unknown> {
-    return Promise.all([...this.#clients].map(({ closed }) => closed.promise));
+  closings(): Set<Promise<unknown>> {
+    return new Set(this.#closings);
   }
 
   connect(path: string): void {
