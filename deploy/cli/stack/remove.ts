@@ -50,9 +50,10 @@ export async function removeStack(
   const plan = await unlessNotFound(stack.ask('GET /shoal/stacks/{name}/removal', { query }));
   if (plan === undefined && preview === undefined)
     throw new ShoalError('NOT_FOUND', `stack ${name} not found: see "shoal stack ls"`);
+  // Fails if the preview exists in a project that the caller cannot see.
+  if (plan === undefined) await stack.ask('GET /shoal/stacks/{name}/preview', {});
   if (opts.json) printJson({ Stack: name, Objects: [], Kept: [], ...plan });
-  if (plan === undefined)
-    return out.print([`There is no preview ${name} in the projects that you can see. Nothing changes.`]);
+  if (plan === undefined) return out.print([`There is no preview ${name}. Nothing changes.`]);
   if (preview && (plan.Preview?.Name !== preview.name || plan.Preview.Of !== preview.of))
     throw refused(`stack ${name} is not that preview. Nothing was removed`);
   out.print([await planHeading(client, name)], 'bold');

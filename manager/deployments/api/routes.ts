@@ -1,7 +1,7 @@
 import { type Answer, implement } from '#proto/api/routes.ts';
 import { booleanField, decodeBody, listField, objectField, textField } from '#proto/api/specs/fields.ts';
 import type { BaseJson, StackPlanView } from '#proto/api/stacks.ts';
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Route } from '#proto/http/router.ts';
@@ -17,6 +17,7 @@ import { withSurvey } from '../../api/survey.ts';
 import { refuseDangers } from '../../control/acceptance.ts';
 import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
+import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
 import { refuseProblems } from '../control/deployments.ts';
@@ -111,6 +112,11 @@ function previewRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Ro
   return implement(
     'GET /shoal/stacks/{name}/preview',
     reads((view, { ref, caller }) => {
+      if (hasStack(wholeOf(view), ref) && !hasStack(view, ref))
+        throw new ShoalError(
+          'FORBIDDEN',
+          `preview ${ref} belongs to a project in which you have no role, so you can neither change nor remove it: ask an administrator`,
+        );
       const Project = projectOfPreview(view, ref, caller);
       const Domain = view.projects.get(Project)?.previewDomain;
       return json({
@@ -120,6 +126,10 @@ function previewRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Ro
       });
     }),
   );
+}
+
+function hasStack(view: StoreView, stack: string): boolean {
+  return view.stacks.get(stack) !== undefined || servicesOfStack(view, stack).length > 0;
 }
 
 function projectOfPreview(view: StoreView, stack: string, caller: Caller): string {
