@@ -47,6 +47,7 @@ export function checkServiceLabels(spec: ServiceSpec): void {
     checkRequirements(spec, { ...ROUTE_SETTINGS.hosts, label: routeLabel(name, ROUTE_SETTINGS.hosts.label) });
   checkBalancing(spec);
   checkReferences(spec);
+  checkRestartWith(spec);
   checkAutoscaling(spec);
   checkSteering(spec);
   checkSocket(spec);
@@ -122,6 +123,18 @@ function checkReferences(spec: ServiceSpec): void {
     const remedy = '--replicas-max-per-node and --placement-pref spread its own tasks';
     throw refusal(spec, SERVICE_SETTINGS[key], `${own.service} is the service itself; ${remedy}`);
   }
+}
+
+/** Only a dependency is updated before the service. */
+function checkRestartWith(spec: ServiceSpec): void {
+  const { restartWith = [], dependsOn = [] } = settingsOf(spec);
+  const other = restartWith.find(({ service }) => !dependsOn.some((each) => each.service === service));
+  if (other !== undefined)
+    throw refusal(
+      spec,
+      SERVICE_SETTINGS.restartWith,
+      `add ${other.service} to ${SERVICE_SETTINGS.dependsOn.label}`,
+    );
 }
 
 function checkAutoscaling(spec: ServiceSpec): void {

@@ -2,20 +2,21 @@ import type { LifecycleVerb, LifecycleView } from '#proto/api/services.ts';
 import { refused } from '#proto/base/errors.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
-import type { Revision, Service, UpdateStatus } from '#proto/types/objects.ts';
+import type { Revision, Service } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { restartsOf } from '../deployments/plan/restarts.ts';
 import { isRestarting } from '../orchestrator/dependencies/origin.ts';
 import { joinersOf } from '../orchestrator/dependencies/partners.ts';
+import { passesFilesOn } from '../orchestrator/inheritance.ts';
 import { hasFirstStart } from '../orchestrator/lifecycle.ts';
 import { desiredOf, isUpdating } from '../orchestrator/rollout/readiness.ts';
-import { roomMarkOf } from '../orchestrator/rollout/room.ts';
 import { isPaused, type ServiceState, updateConfigOf } from '../orchestrator/service-state.ts';
 import { activeOf } from '../orchestrator/slots.ts';
 import { stackOf } from '../orchestrator/stacks.ts';
 import { hasFinished, startChanges } from '../orchestrator/stops.ts';
 import { haveSameTasks } from '../orchestrator/task-difference.ts';
+import { forcedSpecOf, restartMarkOf } from '../orchestrator/updates/spec-writes.ts';
 import { dumpersOf } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import { lossesOfStart } from '../orchestrator/volumes/stopped-users.ts';
 import { slotOrderOf } from '../orchestrator/volumes/writers.ts';
@@ -91,7 +92,7 @@ function planStop(state: ServiceState): LifecyclePlan {
   };
 }
 
-/** The same version needs no canaries. Its revision stays in its deployment, so that a rollback of the stack looks past it. */
+/** Its revision stays in its deployment, so that a rollback of the stack looks past it. */
 function planRestart(state: ServiceState, nowMs: number): LifecyclePlan {
   const { view, service } = state;
   const { id, spec, specVersion } = service;
@@ -100,23 +101,13 @@ function planRestart(state: ServiceState, nowMs: number): LifecyclePlan {
     throw refused(
       `cannot restart service ${spec.name} while its update is ${isPaused(service) ? 'paused: deploy a version that runs' : 'in progress: wait for its end'}, or run "shoal service rollback ${spec.name}"`,
     );
-  const task = { ...spec.task, forceUpdate: (spec.task.forceUpdate ?? 0) + 1 };
   const { deployment } = view.revision(id, specVersion) ?? {};
-  const update: UpdateStatus = {
-    state: 'updating',
-    message: 'update in progress',
-    startedAtMs: nowMs,
-    targetVersion: 0,
-    promoted: true,
-    ...roomMarkOf(state, spec),
-  };
   const changes: Change[] = [
-    { kind: 'putService', service: { id, spec: { ...spec, task } } },
+    { kind: 'putService', service: { id, spec: forcedSpecOf(spec) } },
     {
       kind: 'annotateSpec',
       serviceId: id,
-      update,
-      isRestart: true,
+      ...restartMarkOf(state, nowMs),
       ...(deployment !== undefined && { deployment }),
     },
   ];
@@ -168,10 +159,11 @@ function downtimeOf(state: ServiceState): string[] {
   const overlaps =
     !settingsOf(service.spec).joins && slots.every((slot) => slotOrderOf(state, slot) === 'start-first');
   if (slots.length > atOnce) return [];
-  if (overlaps)
+  if (overlaps && !passesFilesOn(service.spec))
     return settingsOf(service.spec).makesRoom
       ? ['if no node has room for its new task, it is down until that task runs']
       : [];
   const ofRoutes = routesOf(service.spec).length > 0 ? '; its routes hold requests meanwhile' : '';
-  return [`it is down until its new task runs (stop-first)${ofRoutes}`];
+  const remedy = `"shoal service update --force ${service.spec.name}" has no downtime, but discards its files outside volumes`;
+  return [`it is down until its new task runs (stop-first)${ofRoutes}`, ...(overlaps ? [remedy] : [])];
 }

@@ -4,7 +4,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Revision, Service, Task } from '#proto/types/objects.ts';
 import { followsCompose, volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { isJob } from '#proto/types/specs.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -50,6 +50,19 @@ export function inheritanceOf(view: StoreView, task: Task): Inheritance | undefi
   return isRestart || sharesFiles || volumePaths.length > 0
     ? { from, isRestart, sharesFiles, volumePaths }
     : undefined;
+}
+
+/** Whether the tasks of a service can write files of their own, which a restart keeps. */
+export function passesFilesOn(spec: ServiceSpec): boolean {
+  return followsCompose(spec) && !spec.task.container.readOnly;
+}
+
+/** Whether a restart is to replace a task that passes its files on. It may write them until it ends, so it must stop first. */
+export function awaitsRestart(view: StoreView, { id, spec, specVersion }: Service, task: Task): boolean {
+  if (task.specVersion === specVersion || !passesFilesOn(spec)) return false;
+  const [before, own] = [task.specVersion, specVersion].map((version) => view.revision(id, version));
+  if (!before || !own || before.task.forceUpdate === own.task.forceUpdate) return false;
+  return keepsContainer(view, before, own);
 }
 
 /** Spares most services of Docker's own commands the search for predecessors. */

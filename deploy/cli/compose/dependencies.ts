@@ -3,7 +3,7 @@ import { NAMESPACES, type Namespace } from '#proto/types/settings/task-table.ts'
 import type { LabelMap } from '#proto/types/specs.ts';
 import { sharesNamespace } from './container.ts';
 import { type ComposeModel, type ComposeService, entryOf } from './model.ts';
-import { type ServiceContext, serviceNameOf, servicesOf, withoutDots } from './project.ts';
+import { type ServiceContext, servicesOf, withoutDots } from './project.ts';
 import { splitOnce } from './values.ts';
 
 const COMPLETED = 'service_completed_successfully';
@@ -13,7 +13,7 @@ export function isAwaitedToComplete(model: ComposeModel, name: string): boolean 
   return servicesOf(model).some(([, { depends_on }]) => entryOf(depends_on, name)?.condition === COMPLETED);
 }
 
-/** Returns the label for `depends_on`. Services that the file names in that label keep their condition. */
+/** Returns the labels for `depends_on`. Services that the file names in `shoal.depends-on` keep their condition. */
 export function dependencyLabelOf(context: ServiceContext): LabelMap {
   const { project, service } = context;
   const { label } = SERVICE_SETTINGS.dependsOn;
@@ -25,27 +25,31 @@ export function dependencyLabelOf(context: ServiceContext): LabelMap {
     ...Object.fromEntries(hosts),
     ...service.depends_on,
   };
-  const items = Object.entries(all).flatMap(([name, { condition, restart }]) => {
+  const items = Object.entries(all).flatMap(([name, { condition }]) => {
     if (entryOf(project.model.services, name) === undefined) return [];
-    if (restart && !isImplied(service, name))
-      context.warn(
-        `depends_on.${name}.restart`,
-        `has no effect: ${context.name} keeps running while ${name} is updated. If it does not reconnect, run "docker service update --force ${serviceNameOf(project, context.name)}" afterwards`,
-      );
     if (named.includes(withoutDots(name))) return [];
     if (isAwaitedToComplete(project.model, name)) return `${withoutDots(name)}:completed`;
     const awaitsHooks = endsStartWithHooks(project.model, name) && !hosts.some(([host]) => host === name);
     return `${withoutDots(name)}:${condition === 'service_healthy' || awaitsHooks ? 'healthy' : 'started'}`;
   });
-  return items.length === 0 ? {} : { [label]: [...(written ? [written] : []), ...items].join(',') };
+  return {
+    ...(items.length > 0 && { [label]: [...(written ? [written] : []), ...items].join(',') }),
+    ...restartLabelOf(context),
+  };
 }
 
-/** Whether Compose has added the dependency for another key. */
-function isImplied({ links = [], network_mode, pid, ipc }: ComposeService, name: string): boolean {
-  return (
-    links.some((link) => splitOnce(link, ':')[0] === name) ||
-    [network_mode, pid, ipc].includes(`service:${name}`)
-  );
+/** Compose also sets `restart` for `links`, and for a service whose namespaces are shared. The tasks follow that one anyway. */
+function restartLabelOf(context: ServiceContext): LabelMap {
+  const { project, service } = context;
+  const { label } = SERVICE_SETTINGS.restartWith;
+  const hosts = sharingOf(context).map(({ host }) => host);
+  const names = Object.entries(service.depends_on ?? {})
+    .filter(
+      ([name, { restart }]) => restart && entryOf(project.model.services, name) && !hosts.includes(name),
+    )
+    .map(([name]) => withoutDots(name));
+  const written = service.deploy?.labels?.[label];
+  return names.length === 0 ? {} : { [label]: [...(written ? [written] : []), ...names].join(',') };
 }
 
 /** Compose starts dependents after the `post_start` hooks. Without a health check, a task is healthy at that moment. */

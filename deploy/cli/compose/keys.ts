@@ -172,7 +172,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     translated('required', 'a service that no active profile has is not waited for'),
     translated(
       'restart',
-      '`true` is warned of: a service keeps running while those that it needs are updated',
+      'the service [restarts](../guides/everyday.md#restart-a-service) after the other one is restarted or updated',
     ),
   ],
   [`${SERVICE}.deploy`]: [translated('mode replicas endpoint_mode labels')],

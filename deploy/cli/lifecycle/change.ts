@@ -8,13 +8,15 @@ import { confirm } from '../confirm.ts';
 import { withRetries } from '../progress/retry.ts';
 import { followProgress } from '../progress/service.ts';
 import { harmless } from '../terminal.ts';
-import { dependenciesOf, hostsOf, isJob, stagesOf } from './order.ts';
+import { dependenciesOf, followersOf, hostsOf, isJob, stagesOf } from './order.ts';
 import { awaitStandbyCopies, awaitStop } from './stopping.ts';
 
 export interface LifecycleOpts {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly yes?: boolean;
+  /** False with `--no-deps`. */
+  readonly deps?: boolean;
 }
 
 type Target = { readonly names: readonly string[] } | { readonly stack: string };
@@ -42,8 +44,18 @@ export async function changeServices(
   const all = await callApi(client, 'GET /services');
   all.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
   const named = await servicesOf(client, target, all);
-  const needed = verb === 'stop' ? [] : named.flatMap((each) => dependenciesOf(each, all));
-  const stages = stagesOf(verb, [...new Set([...named, ...needed.filter(({ Stopped }) => Stopped)])], all);
+  const hasDeps = verb !== 'stop' && opts.deps !== false;
+  const needed = hasDeps
+    ? named.flatMap((each) => dependenciesOf(each, all)).filter(({ Stopped }) => Stopped)
+    : [];
+  const followers =
+    hasDeps && verb === 'restart'
+      ? followersOf(
+          named.filter((each) => !isJob(each)),
+          all,
+        )
+      : [];
+  const stages = stagesOf(verb, [...new Set([...named, ...needed, ...followers])], all);
   const plan = await send({ ...run, dryRun: true }, stages.flat());
   const subject = 'stack' in target ? target.stack : namesOf(named);
   console.log([await planHeading(client, subject), ...plan.flatMap(linesOf)].join('\n'));

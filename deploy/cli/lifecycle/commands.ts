@@ -18,7 +18,9 @@ const FORCE = {
 
 /** `shoal restart`, `stop` or `start`. */
 export function lifecycleCommand(verb: LifecycleVerb): Command {
-  return commandWithOptions(verb)
+  const command = commandWithOptions(verb);
+  if (verb === 'restart') command.option('--no-deps', 'restart no dependents, and start no dependencies');
+  return command
     .argument('[service...]', 'by default all services of the Compose project')
     .action(async (names: string[], opts: LifecycleOpts, command: Command) => {
       const target = names.length > 0 ? { names } : { stack: await stackFor(command) };

@@ -17,6 +17,16 @@ export function hostsOf(service: ServiceJson, all: readonly ServiceJson[]): Serv
   return reachedFrom(service, all, ({ joins }) => (joins ? [joins] : []));
 }
 
+/** Returns the running services that restart after these, by the label `shoal.restart-with`, also through others. */
+export function followersOf(services: readonly ServiceJson[], all: readonly ServiceJson[]): ServiceJson[] {
+  return all.filter(
+    (each) =>
+      !each.Stopped &&
+      !isJob(each) &&
+      reachedFrom(each, all, ({ restartWith = [] }) => restartWith).some((other) => services.includes(other)),
+  );
+}
+
 function reachedFrom(
   service: ServiceJson,
   all: readonly ServiceJson[],

@@ -69,11 +69,12 @@ async function forecastWrites(
 ): Promise<StackForecast> {
   const start = copy.view();
   const unfinished = start.deployments.unfinishedOf(prepared.stack);
-  const write = ({ id, before, spec, runsJob, staysFinished }: ServiceWrite): Change[] => [
+  const write = ({ id, before, spec, runsJob, staysFinished, restartsAfter }: ServiceWrite): Change[] => [
     ...specWriteChanges(id, withoutWaiting(spec), {
       deployment: outline.deployment.number,
       isConfined: outline.deployment.spec.isConfined,
       withoutRun: !runsJob,
+      isRestart: restartsAfter.length > 0,
       staysFinished,
     }),
     ...(before ? stepChangesOf(new ServiceState(copy.view(), before), spec, staysFinished) : []),

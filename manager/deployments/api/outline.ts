@@ -7,7 +7,6 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { objectDifferences } from '../../orchestrator/plan-difference.ts';
 import { versionOf } from '../../orchestrator/secret-versions.ts';
 import { keptDeployments, leavingServices } from '../../orchestrator/stacks.ts';
-import { specToWrite } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
@@ -22,6 +21,8 @@ export interface ServiceWrite {
   readonly spec: ServiceSpec;
   readonly runsJob: boolean;
   readonly staysFinished: boolean;
+  /** The services after which it restarts, without a change of its containers. */
+  readonly restartsAfter: readonly string[];
 }
 
 /** What a deployment would do, as far as that follows from specs alone. */
@@ -55,7 +56,8 @@ export function outlineOf(copy: StoreCopy, prepared: PreparedStack): Outline {
       const before = member.state?.service;
       const id = before?.id ?? deriveId<'service'>(`${view.version}/${member.wanted.name}`);
       const [runsJob, staysFinished] = [members.runsJob(member), members.staysFinished(member)];
-      return { id, before, spec: specToWrite(before, member.wanted), runsJob, staysFinished };
+      const restartsAfter = members.restartCausesOf(member).map(({ wanted }) => wanted.name);
+      return { id, before, spec: members.specOf(member), runsJob, staysFinished, restartsAfter };
     });
   const writes = open.filter((write) => write.runsJob || write.spec !== write.before?.spec);
   const down = open.filter((write) => !writes.includes(write)).map((write) => write.spec.name);

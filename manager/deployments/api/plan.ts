@@ -42,7 +42,7 @@ import { forecastStack } from './forecast.ts';
 import { clashWarnings } from './name-clashes.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { portPlans } from './ports-plan.ts';
-import { restartNotices, rolesOf } from './roles.ts';
+import { followerNotes, restartNotices, rolesOf } from './roles.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
 import { stopNotes, stopProblems, stoppedFieldOf } from './stops.ts';
 import { roomWarningsOf } from './task-warnings.ts';
@@ -101,6 +101,7 @@ export async function planStack(
       ...warnings,
       ...dataNotices(before, outline, isIdle),
       ...restartNotices(outline),
+      ...followerNotes(outline),
       ...(effects.Problems.length > 0 ? [] : roomWarningsOf(copy.view(), outline.deployment)).map(asWarning),
       ...[...warningsOf(before, outline, nowMs), ...clashWarnings(before, outline), ...broken].map(asWarning),
       ...[...unwritten, ...(isIdle ? [] : waitNotes(before, outline, nowMs))].map(asNote),

@@ -23,3 +23,14 @@ export function restartNotices({ deployment, writes }: Outline): StackWarning[] 
   const text = `not restarted, as with Compose, unless they listen on a port: ${names}. For a service that must keep running, write restart: always`;
   return [named.some(({ before }) => before) ? asWarning(text) : asNote(text)];
 }
+
+export function followerNotes({ deployment, writes }: Outline): StackWarning[] {
+  const short = (name: string): string => shortName(deployment.stack, name);
+  return writes
+    .filter(({ restartsAfter }) => restartsAfter.length > 0)
+    .map(({ spec, restartsAfter }) =>
+      asNote(
+        `${short(spec.name)} restarts after ${restartsAfter.map(short).join(', ')}, as its depends_on says`,
+      ),
+    );
+}

@@ -18,9 +18,11 @@ import { isFinishedByRollback, openCanaryOf, type ServiceState } from '../../orc
 import { keeperOf } from '../../orchestrator/stacks.ts';
 import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
-import { changesTasks, isUnchanged } from '../../orchestrator/wanted-spec.ts';
+import { forcedSpecOf } from '../../orchestrator/updates/spec-writes.ts';
+import { changesTasks, isUnchanged, specToWrite } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hasFinishedWith } from './finished-steps.ts';
+import { followersOf } from './followers.ts';
 import { isServing } from './peers.ts';
 import { mayAwaitSidecar } from './sidecars.ts';
 
@@ -50,6 +52,7 @@ export class Members {
   readonly #spec: DeploymentSpec;
   readonly #byName: ReadonlyMap<string, Member>;
   readonly #unwritten: ReadonlySet<Member>;
+  readonly #followers: ReadonlyMap<Member, readonly Member[]>;
   readonly #awaited = new Map<Member, Prerequisite | undefined>();
 
   constructor(view: StoreView, { spec, status }: Subject) {
@@ -61,6 +64,7 @@ export class Members {
       return { wanted, state, readiness: state && readinessOf(state), entry: entries.get(wanted.name) };
     });
     this.#byName = new Map(this.all.map((member) => [member.wanted.name, member]));
+    this.#followers = followersOf(this.all, spec.restores !== undefined);
     const open = this.all.filter((member) => !isWritten(member));
     const changing = new Set(open.filter((member) => this.#needsChange(member)));
     // A service that has lost only some tasks must not block a change of the others, such as while a node is down.
@@ -89,6 +93,17 @@ export class Members {
   /** Whether the deployment has yet to create, change, run or restart a member. */
   isUnwritten(member: Member): boolean {
     return this.#unwritten.has(member);
+  }
+
+  /** Returns the members after which the deployment restarts this one, by its label `shoal.restart-with`. */
+  restartCausesOf(member: Member): readonly Member[] {
+    return this.#followers.get(member) ?? [];
+  }
+
+  /** Returns the spec that the deployment writes; the service's own if nothing changes. */
+  specOf(member: Member): ServiceSpec {
+    const spec = specToWrite(member.state?.service, member.wanted);
+    return this.#followers.has(member) ? forcedSpecOf(spec) : spec;
   }
 
   /** Whether the deployment starts a run when it writes a member. */
@@ -123,9 +138,10 @@ export class Members {
   }
 
   /** Returns the members that a member depends on. Other services are left to the label `shoal.depends-on` itself. */
-  prerequisitesOf({ wanted }: Member): Prerequisite[] {
-    if (this.#spec.restores !== undefined) return [];
-    return (settingsOf(wanted).dependsOn ?? []).flatMap(({ fullNames, condition }) => {
+  prerequisitesOf(dependent: Member): Prerequisite[] {
+    if (this.#spec.restores !== undefined)
+      return this.restartCausesOf(dependent).map((member) => ({ member, condition: 'healthy' }));
+    return (settingsOf(dependent.wanted).dependsOn ?? []).flatMap(({ fullNames, condition }) => {
       const member = findByNames(this, fullNames);
       return member === undefined ? [] : [{ member, condition }];
     });
@@ -185,6 +201,7 @@ export class Members {
     const { state, wanted, entry } = member;
     if (state === undefined || entry !== undefined || !isUnchanged(state.service, wanted)) return true;
     if (state.service.stopped) return false;
+    if (this.#followers.has(member)) return true;
     return this.runsJob(member) || (!isJob(wanted.mode) && outdatedSlots(state).length > 0);
   }
 }

@@ -10,9 +10,9 @@ import { readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { leavingServices, servicesOfStack } from '../../orchestrator/stacks.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
-import { resumeChanges, specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
+import { restartMarkOf, resumeChanges, specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import { stableVersionOf } from '../../orchestrator/updates/stable-revision.ts';
-import { changesTasks, specToWrite } from '../../orchestrator/wanted-spec.ts';
+import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
 import { keptSpecOf } from '../../store/kept-spec.ts';
 import {
@@ -107,7 +107,7 @@ function writeMember(input: StepInput, members: Members, member: Member): Write 
   const { deployment, nowMs } = input;
   const { wanted, state } = member;
   const [runs, staysFinished] = [members.runsJob(member), members.staysFinished(member)];
-  const spec = specToWrite(state?.service, wanted);
+  const spec = members.specOf(member);
   const serviceId =
     state?.service.id ?? deriveId<'service'>(`${deployment.id}/${deployment.number}/${wanted.name}`);
   const isSame = spec === state?.service.spec && !runs;
@@ -142,6 +142,7 @@ function writeMember(input: StepInput, members: Members, member: Member): Write 
             isConfined: deployment.spec.isConfined,
             withoutRun: !runs,
             staysFinished,
+            ...(state && members.restartCausesOf(member).length > 0 && restartMarkOf(state, nowMs)),
           })),
       ...(state === undefined ? [] : resumeChanges(state)),
       ...(state && runs && !isJob(spec.mode) ? newTasksOf(state) : []),

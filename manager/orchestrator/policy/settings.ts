@@ -99,6 +99,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   qos: allowed,
   runsOnce: allowed,
   byRole: allowed,
+  restartWith: allowed,
   accepts: allowed,
   testSchedule: allowed,
   testCheck: allowed,

@@ -3,6 +3,7 @@ import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { Change } from '../../store/changes.ts';
+import { roomMarkOf } from '../rollout/room.ts';
 import type { ServiceState } from '../service-state.ts';
 import { stableVersionOf } from './stable-revision.ts';
 
@@ -19,6 +20,8 @@ interface SpecWrite {
   readonly staysFinished?: boolean;
   /** The status with which the update of a service begins, such as `rollback_started`. Its targetVersion is ignored. */
   readonly update?: UpdateStatus;
+  /** See `Revision.isRestart`. */
+  readonly isRestart?: boolean;
 }
 
 /**
@@ -26,7 +29,7 @@ interface SpecWrite {
  * has the spec already, they have no effect; a job then runs again, unless `withoutRun` is set.
  */
 export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWrite): Change[] {
-  const { deployment, author, isConfined, update } = write;
+  const { deployment, author, isConfined, update, isRestart } = write;
   const withoutRun = isJob(spec.mode) ? write.withoutRun && !isScheduled(spec) : write.staysFinished;
   return [
     { kind: 'putService', service: { id, spec, ...(isConfined && { isConfined }) } },
@@ -36,9 +39,28 @@ export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWr
       deployment,
       ...(author !== undefined && { author }),
       ...(withoutRun && { withoutRun }),
+      ...(isRestart && { isRestart }),
       ...(update && !isJob(spec.mode) && { update }),
     },
   ];
+}
+
+/** Returns a spec that replaces all tasks, even if nothing else differs. */
+export function forcedSpecOf(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, task: { ...spec.task, forceUpdate: (spec.task.forceUpdate ?? 0) + 1 } };
+}
+
+/** Returns what marks the write of a forced spec as a restart. The same version needs no canaries. */
+export function restartMarkOf(state: ServiceState, nowMs: number): { update: UpdateStatus; isRestart: true } {
+  const update: UpdateStatus = {
+    state: 'updating',
+    message: 'update in progress',
+    startedAtMs: nowMs,
+    targetVersion: 0,
+    promoted: true,
+    ...roomMarkOf(state, state.service.spec),
+  };
+  return { update, isRestart: true };
 }
 
 /** The update status of a service whose tasks were never updated. */

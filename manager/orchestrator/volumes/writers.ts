@@ -8,17 +8,22 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { keepsHost } from '../dependencies/joins.ts';
+import { awaitsRestart } from '../inheritance.ts';
 import { type ServiceState, updateOrderOf } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode, type MountingTask, mountOf } from './bindings.ts';
 
 /* A task and its successor never run at the same time on one followed volume, if one of them can write to it. */
 
-/** Returns the update order of a slot: stop-first if its tasks write to a volume that allows no overlap, or would share a host. */
+/**
+ * Returns the update order of a slot: stop-first if its tasks write to a volume that allows no overlap, would share a host, or
+ * pass their own files on.
+ */
 export function slotOrderOf(state: ServiceState, { key, tasks }: Slot): UpdateOrder {
   const { view, service } = state;
   if (tasks.some((task) => !isDead(task) && keepsHost(view, task) && state.isOutdated(task)))
     return 'stop-first';
+  if (tasks.some((task) => !isDead(task) && awaitsRestart(view, service, task))) return 'stop-first';
   const order = updateOrderOf(service);
   if (order === 'stop-first' || view.volumes.size === 0 || typeof key !== 'number') return order;
   const next = { serviceId: service.id, specVersion: service.specVersion, slot: key };

@@ -30,7 +30,7 @@ const SHOWN: ReadonlySet<string> = new Set([
     ['replicasMax', 'replicasMin', 'idleMs', 'stabilisationMs'],
     ['cpuTarget', 'memoryTarget', 'connectionsTarget', 'requestsTarget'],
     ['schedule', 'timeZone', 'concurrency', 'runDeadlineMs', 'suspended'],
-    ['dependsOn', 'deployRun', 'deployBackup', 'oneOffOf', 'oneOffOverlaps'],
+    ['dependsOn', 'restartWith', 'deployRun', 'deployBackup', 'oneOffOf', 'oneOffOverlaps'],
     ['apiRole', 'apiProjects', 'isApiReadOnly', 'trafficCheckEveryMs', 'joins', 'joinedNamespaces'],
     ['lifecycle', 'unhealthyMsMax', 'qos', 'runsOnce', 'byRole', 'accepts', 'testSchedule', 'testTimeoutMs'],
   ),

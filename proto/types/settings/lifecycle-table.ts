@@ -1,6 +1,6 @@
 import { ACCEPT_LABEL } from '../acceptance.ts';
 import type { Setting } from './setting.ts';
-import { BOOLEAN, duration, oneOf, orNever, someOf } from './value-types.ts';
+import { BOOLEAN, duration, oneOf, orNever, SERVICE_NAMES, someOf } from './value-types.ts';
 
 /* The settings by which tasks start, fail and end as the containers of Compose do. */
 
@@ -33,6 +33,12 @@ export const LIFECYCLE_SETTINGS = {
     type: someOf('restart', 'order'),
     help: "The service's [role](../concepts/lifecycle.md#roles) decides about restarts or the update order, if the service has no setting for them. `shoal deploy` sets this.",
     modes: ['replicated', 'global'],
+  },
+  restartWith: {
+    label: 'shoal.restart-with',
+    type: SERVICE_NAMES,
+    help: 'The service restarts after `shoal restart`, `deploy` or `rollback` has replaced the containers of one of these dependencies.',
+    needs: 'shoal.depends-on',
   },
   accepts: {
     label: ACCEPT_LABEL,

@@ -169,6 +169,8 @@ export function relations({ isApart }: Pick<Relation, 'isApart'>): ValueType<rea
   return services('db or db@node.labels.zone', nodeLabel, (label) => ({ isApart, label }));
 }
 
+export const SERVICE_NAMES: ValueType<readonly ServiceReference[]> = services('db,cache', /(?!)/, () => ({}));
+
 export interface Dependency extends ServiceReference {
   /** As in Compose files: `service_started`, `service_healthy` and `service_completed_successfully`. */
   readonly condition: 'started' | 'healthy' | 'completed';

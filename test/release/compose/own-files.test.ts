@@ -52,7 +52,7 @@ class Stack {
   }
 }
 
-test.serial('own files outlive a crash, a stop and a restart that starts first, but not --force', (t) =>
+test.serial('own files outlive a crash, a stop and a restart, but not --force', (t) =>
   withSharedPair(t, async (cluster) => {
     await buildWebImage(cluster, 'm1', '1');
     const stack = new Stack(cluster, 'own');
