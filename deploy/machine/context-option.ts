@@ -33,10 +33,10 @@ export function addContextOption(program: Command): void {
   });
 }
 
-/** `exec` passes all words after the service to the container, so the command would run on another cluster than was named. */
+/** `exec` and `run` pass the last words to the container, so the command would run on another cluster than was named. */
 function refuseLateContext(command: Command, words: readonly string[]): void {
   const first = words.find((word) => /^--$|^--context(=|$)/.test(word));
-  if (pathOf(command) === 'exec' && first !== undefined && first !== '--')
+  if (['exec', 'run'].includes(pathOf(command)) && first !== undefined && first !== '--')
     command.error(
       'error: put --context before the service. If it is an option of the command in the container, put -- before that command',
     );

@@ -310,7 +310,7 @@ export interface DockerShapes extends OfFiles<'secrets' | 'configs'> {
   'GET /containers/{id}/archive': { query: { path: string }; streams: 'application/x-tar' };
   'HEAD /containers/{id}/archive': { query: { path: string } };
   'PUT /containers/{id}/archive': {
-    query: { path: string; noOverwriteDirNonDir?: boolean };
+    query: { path: string; noOverwriteDirNonDir?: boolean; copyUIDGID?: boolean };
     takes: 'application/x-tar';
   };
   'POST /exec/{id}/start': { body: object; streams: 'tcp' };

@@ -133,7 +133,7 @@ export const NODE_ROUTES = {
   'GET /shoal/services/{id}/connections': operation<{ reply: readonly ConnectionsView[] }>('view'),
   /** Starts an exec on a WebSocket, which carries its input and its combined output. With a terminal, closing it sends SIGHUP. */
   'GET /shoal/exec/{id}/ws': operation<{ streams: 'websocket' }>('exec'),
-  /** Sends `signal`, by default SIGTERM, to the command of an exec. */
+  /** Sends `signal`, by default SIGTERM, to the process group of an exec's command. */
   'POST /shoal/exec/{id}/kill': operation<{ query: { signal?: string } }>('exec'),
   /** Takes over the connection like an attach, and joins it to the TCP `port` of the container. */
   'POST /shoal/containers/{id}/connect': operation<{ query: { port: number }; streams: 'tcp' }>('exec'),

@@ -75,7 +75,7 @@ export const PARTS: readonly Part[] = [
   { name: 'compose', files: ['release/compose/*'] },
   {
     name: 'projects',
-    files: ['release/generated-projects'],
+    files: ['release/{everyday-commands,generated-projects}'],
     load: { cpus: 1 },
     prepare: [installNewestClients],
   },

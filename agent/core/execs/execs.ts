@@ -10,7 +10,7 @@ import { userNamespaceOf } from '../containers/namespaces.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { localAccountsOf } from '../files/accounts.ts';
 import { type ExecProcess, startExec } from '../linux/processes/exec-process.ts';
-import { rootOf, signalProcess } from '../linux/processes/process.ts';
+import { rootOf, signalGroupOf, signalProcess } from '../linux/processes/process.ts';
 import { ProcessFamily } from '../linux/processes/process-family.ts';
 import { RuntimeFailure } from '../linux/processes/runtime-failure.ts';
 import { CAPABILITIES } from '../linux/security/capability-names.ts';
@@ -172,12 +172,12 @@ export class Execs {
     this.#byId.delete(oldest.id);
   }
 
-  /** Sends a signal to the command, but not to its children. Throws CONFLICT unless it was started and has not ended. */
+  /** Sends a signal to the command's process group. Throws CONFLICT unless it was started and has not ended. */
   signal(exec: Exec, signal: number): void {
     if (!exec.started || exec.exitCode !== undefined)
       throw new ShoalError('CONFLICT', `exec command ${exec.id} is not running`);
     if (exec.process === undefined) exec.earlySignal = signal;
-    else if (exec.process.process) signalProcess(exec.process.process, signal);
+    else if (exec.process.process) signalGroupOf(exec.process.process, signal);
   }
 
   resize(exec: Exec, rows: number, columns: number): void {

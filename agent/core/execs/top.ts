@@ -7,7 +7,9 @@ export async function processTable(
   psArgs: string,
 ): Promise<{ Titles: string[]; Processes: string[][] }> {
   const args = psArgs.trim() === '' ? ['-ef'] : psArgs.trim().split(/\s+/);
-  const { code, stdout, stderr } = await runProgram('ps', args);
+  // Options such as -o select no process by themselves. Some others, such as --forest, cannot be combined with -q.
+  const selected = await runProgram('ps', [...args, '-q', pids.join()]);
+  const { code, stdout, stderr } = selected.code === 0 ? selected : await runProgram('ps', args);
   if (code !== 0) throw new ShoalError('INTERNAL', `ps: ${stderr.trim().split('\n')[0]}`);
   const [header = '', ...lines] = stdout.trimEnd().split('\n');
   const Titles = header.trim().split(/\s+/);

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
-import { Command, type CommanderError } from 'commander';
+import { Command, type CommanderError, type ParseOptionsResult } from 'commander';
 import { ApiError, callApi, type Loose, type ReplyOf } from '#proto/api/client.ts';
 import type { RunJson } from '#proto/api/services.ts';
-import { invalid, refused } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { shortName, stackOf } from '#proto/types/stacks.ts';
 import { acceptOption, askAboutDangers, mayAsk } from '../confirm.ts';
@@ -28,10 +28,21 @@ interface RunOpts {
 const RUN = 'POST /shoal/services/{id}/run';
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
+/** Takes its own options before and after the service. From the command's first word on, all words belong to the command. */
+class RunCommand extends Command {
+  override parseOptions(words: string[]): ParseOptionsResult {
+    const first = super.parseOptions(words);
+    const [service, ...rest] = first.operands;
+    if (service === undefined || words.at(-first.operands.length - 1) === '--') return first;
+    const { operands, unknown } = super.parseOptions(rest);
+    return { operands: [service, ...operands], unknown: [...first.unknown, ...unknown] };
+  }
+}
+
 /** `shoal run`. */
 export function runCommand(): Command {
-  const definition = new Command('run')
-    .usage('[options] <service> -- [command...]')
+  const definition = new RunCommand('run')
+    .passThroughOptions()
     .argument('<service>')
     .argument('[command...]', "default: the service's own")
     .option('-e, --env <key=value>', 'add or change an environment variable', collectValues)
@@ -49,7 +60,6 @@ export function runCommand(): Command {
     .exitOverride(exitForUsage)
     .action(async (service: string, args: string[], opts: RunOpts, command: Command) => {
       try {
-        checkWhole('shoal run', args, command.parent?.args ?? []);
         process.exitCode = await run(
           clientFor(command),
           service,
@@ -68,14 +78,6 @@ export function exitForUsage({ code, exitCode }: CommanderError): never {
   if (code === 'commander.unknownOption')
     console.error('If it belongs to the command, put -- before the command.');
   process.exit(exitCode === 0 ? 0 : NOT_RUN);
-}
-
-/** Throws unless the command is the end of the command line. Without `--`, commander takes the `-e` of `grep -e` as its own. */
-export function checkWhole(name: string, args: readonly string[], words: readonly string[]): void {
-  if (args.some((arg, at) => arg !== words.at(at - args.length)))
-    throw invalid(
-      `put -- before the command, and shoal's options before that: ${name} SERVICE -- ${args[0]} …`,
-    );
 }
 
 function bodyOf(args: readonly string[], opts: RunOpts): Loose<RunJson> {

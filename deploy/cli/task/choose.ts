@@ -20,11 +20,40 @@ export function nodeOption(): Option {
 
 /** The container of a starting task runs already while its health check, or the port of its route, is awaited. */
 const STATES = ['running', 'starting'];
+const ENDED = ['complete', 'failed', 'rejected', 'shutdown', 'orphaned'];
 
 /** Returns the id of a task of `SERVICE[.SLOT]`: running before starting before being stopped, and of these the lowest slot. */
 export async function chooseTask(client: EngineClient, given: string, opts: ChoiceOpts): Promise<string> {
   const [task] = await candidatesOf(client, given, opts);
   return task.ID;
+}
+
+/** A task, and the name that chooses it, such as `web.2`. */
+export interface Replica {
+  readonly id: string;
+  readonly name: string;
+}
+
+/** Returns the running tasks of all replicas that `SERVICE[.SLOT]` names. Throws if a replica waits for its task. */
+export async function chooseReplicas(
+  client: EngineClient,
+  given: string,
+  opts: ChoiceOpts,
+): Promise<Replica[]> {
+  const choice = await choiceOf(client, given, opts);
+  const [first, ...others] = await runningOf(client, choice);
+  const running = [first, ...others.filter((task) => !isLeaving(task))];
+  const keyOf = ({ Slot, NodeID }: TaskJson): string => String(Slot ?? NodeID);
+  const nameOf = (task: TaskJson): string => `${choice.service}.${keyOf(task)}`;
+  const keys = new Set(running.map(keyOf));
+  const waiting = choice.tasks.find(
+    (task) => !isLeaving(task) && !ENDED.includes(task.Status.State) && !keys.has(keyOf(task)),
+  );
+  if (waiting === undefined) return running.map((task) => ({ id: task.ID, name: nameOf(task) }));
+  throw new ShoalError(
+    'UNAVAILABLE',
+    `replica ${nameOf(waiting)} has no running task: wait for it, or choose another with ${first.Slot ? '--index' : '--node'}`,
+  );
 }
 
 /** The task for a connection. `followsCheck`: it was chosen because it passes its service's traffic check. */
@@ -47,23 +76,45 @@ export async function chooseServer(client: EngineClient, name: string, opts: Cho
   );
 }
 
-async function candidatesOf(
-  client: EngineClient,
-  given: string,
-  { node, index }: ChoiceOpts,
-): Promise<[TaskJson, ...TaskJson[]]> {
+/** The tasks that a command line names, in any state. */
+interface Choice {
+  readonly name: string;
+  readonly service: string;
+  readonly node: string | undefined;
+  readonly tasks: readonly TaskJson[];
+}
+
+async function candidatesOf(client: EngineClient, given: string, opts: ChoiceOpts) {
+  return await runningOf(client, await choiceOf(client, given, opts));
+}
+
+async function choiceOf(client: EngineClient, given: string, { node, index }: ChoiceOpts): Promise<Choice> {
   const name = index ? `${given}.${index}` : given;
   const [, service, slot] = /^([^.]+)(?:\.([1-9]\d*))?$/.exec(name) ?? [];
   if (service === undefined)
     throw invalid(`invalid task ${JSON.stringify(name)}: expected SERVICE or SERVICE.SLOT, such as web.2`);
   const filters = { service: [service], ...(node !== undefined && { node: [node] }) };
-  const tasks = await callApi(client, 'GET /tasks', { query: { filters } });
-  const rank = ({ DesiredState, Status }: TaskJson): number =>
-    /^(shutdown|remove)$/.test(DesiredState) ? STATES.length : STATES.indexOf(Status.State);
+  const all = await callApi(client, 'GET /tasks', { query: { filters } });
+  return {
+    name,
+    service,
+    node,
+    tasks: all.filter(({ Slot }) => slot === undefined || Slot === Number(slot)),
+  };
+}
+
+function isLeaving({ DesiredState }: TaskJson): boolean {
+  return DesiredState === 'shutdown' || DesiredState === 'remove';
+}
+
+async function runningOf(
+  client: EngineClient,
+  { name, service, node, tasks }: Choice,
+): Promise<[TaskJson, ...TaskJson[]]> {
+  const rank = (task: TaskJson): number =>
+    isLeaving(task) ? STATES.length : STATES.indexOf(task.Status.State);
   const [first, ...others] = tasks
-    .filter(
-      ({ Slot, Status }) => STATES.includes(Status.State) && (slot === undefined || Slot === Number(slot)),
-    )
+    .filter(({ Status }) => STATES.includes(Status.State))
     .sort((a, b) => rank(a) - rank(b) || (a.Slot ?? 0) - (b.Slot ?? 0) || a.ID.localeCompare(b.ID));
   if (first !== undefined) return [first, ...others];
   const { Stopped } = await callApi(client, 'GET /services/{id}', { id: service });

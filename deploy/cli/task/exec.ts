@@ -1,13 +1,13 @@
 import { constants } from 'node:os';
 import { Command, Option } from 'commander';
-import { callApi, requestOf } from '#proto/api/client.ts';
+import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { clientFor, collectValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { parseVariable } from '../option-values.ts';
 import { NOT_RUN } from '../run/one-off-task.ts';
-import { checkWhole, exitForUsage } from '../run/run.ts';
+import { exitForUsage } from '../run/run.ts';
 import { converse, passSize } from '../run/terminal.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
 import { type ChoiceOpts, chooseTask, indexOption, nodeOption } from './choose.ts';
@@ -22,7 +22,12 @@ interface ExecOpts extends ChoiceOpts {
   readonly interactive?: boolean;
 }
 
+/** The HTTP status for a signal to a command that has ended. */
+const HAS_ENDED = 409;
 const PASSED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+
+/** After a second SIGINT or SIGTERM, the command has this long to end. `timeout` sends each signal twice. */
+const LAST_WAIT_MS = 1_000;
 
 const NOTE = `
 The exit status is the command's, or ${NOT_RUN} if that is not known.`;
@@ -34,6 +39,14 @@ export function addExec(service: Command): void {
     checkWhole('shoal service exec', args, exec.parent?.args ?? []);
     return args;
   });
+}
+
+/** Throws unless the command is the end of the command line. Without `--`, commander takes the `-e` of `grep -e` as its own. */
+function checkWhole(name: string, args: readonly string[], words: readonly string[]): void {
+  if (args.some((arg, at) => arg !== words.at(at - args.length)))
+    throw invalid(
+      `put -- before the command, and shoal's options before that: ${name} SERVICE -- ${args[0]} …`,
+    );
 }
 
 /** `shoal exec`. As with Compose, all words after the service belong to the command. */
@@ -122,16 +135,26 @@ async function run(client: EngineClient, taskId: string, Cmd: string[], opts: Ex
   return ExitCode;
 }
 
-/** A signal that cannot be passed on ends this process, as does a closed output. */
+/** A signal that cannot be passed on ends this process, as do a second SIGINT or SIGTERM and a closed output. */
 function passSignals(client: EngineClient, id: string): void {
   const send = (signal: NodeJS.Signals): Promise<unknown> =>
     callApi(client, 'POST /shoal/exec/{id}/kill', { id, query: { signal } });
   const exit = (signal: NodeJS.Signals): never => process.exit(128 + constants.signals[signal]);
+  const giveUp = (signal: NodeJS.Signals, reason: string): never => {
+    console.error(`${reason}. It may still run`);
+    return exit(signal);
+  };
+  let isInterrupted = false;
   for (const signal of PASSED_SIGNALS)
     process.on(signal, () => {
+      const interrupts = signal === 'SIGINT' || signal === 'SIGTERM';
+      const isRepeated = interrupts && isInterrupted;
+      isInterrupted ||= interrupts;
+      if (isRepeated)
+        setTimeout(() => giveUp(signal, `the command has not ended after ${signal}`), LAST_WAIT_MS).unref();
       send(signal).catch((error: unknown) => {
-        console.error(`cannot pass ${signal} to the command: ${errorText(error)}`);
-        exit(signal);
+        if (error instanceof ApiError && error.status === HAS_ENDED) exit(signal);
+        giveUp(signal, `cannot pass ${signal} to the command: ${errorText(error)}`);
       });
     });
   const onBrokenPipe = (): void => {

@@ -109,6 +109,7 @@ export function writeArchive(args: WriteArgs, context: JobContext): Promise<unde
       ...opts,
       root: folder.path,
       whiteouts: false,
+      isInUse: true,
       onProgress: context.progress,
     });
     const reader = new TarReader(withOwners(writer, owner, root.idMaps));

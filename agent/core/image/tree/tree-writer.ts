@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import {
   closeSync,
   constants,
@@ -9,6 +10,8 @@ import {
   linkSync,
   mkdirSync,
   openSync,
+  renameSync,
+  rmSync,
   symlinkSync,
   unlinkSync,
   writeSync,
@@ -53,6 +56,8 @@ export interface TreeWriterOpts {
    * does not change the root.
    */
   readonly asChroot?: boolean;
+  /** The tree has a user's data: its root keeps its owner and mode, and a file is replaced only by a complete one. */
+  readonly isInUse?: boolean;
   /** Owner of all files, instead of the owners in the archive. */
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** Owner of folders that the archive does not contain. */
@@ -77,6 +82,8 @@ interface OpenFile {
   readonly entry: TarEntry;
   readonly fd: number;
   readonly path: string;
+  /** The file that this one replaces when it is complete. */
+  readonly replaces: string | undefined;
   /** Offset of the next write. */
   at: number;
   endsInHole: boolean;
@@ -119,6 +126,8 @@ export class TreeWriter implements TarSink {
     if (this.#opts.whiteouts && base.startsWith(WHITEOUT)) return this.#whiteout(parent.path, base, entry);
     const path = `${parent.path}/${base}`;
     if (this.#opts.keepKinds) requireSameKind(path, entry);
+    if (this.#opts.isInUse && entry.type === 'file' && lstatIfExists(path)?.isDirectory() === false)
+      return this.#openFile(`${parent.path}/.shoal-cp-${randomUUID()}`, entry, path);
     if (entry.type !== 'directory') return this.#replacing(path, () => this.#make(path, entry));
     this.#folder(path, entry);
     this.#folderTimes.set(parent.name === '' ? base : `${parent.name}/${base}`, entry.mtime);
@@ -147,7 +156,6 @@ export class TreeWriter implements TarSink {
   endEntry(): void {
     const open = this.#open;
     if (!open) return;
-    this.#open = undefined;
     try {
       if (open.endsInHole) ftruncateSync(open.fd, open.at);
       const { uid, gid } = this.#ownerOf(open.entry);
@@ -156,11 +164,12 @@ export class TreeWriter implements TarSink {
       if (open.entry.xattrs.size > 0) setXattrs(open.path, open.entry.xattrs);
       const time = clampedTime(open.entry.mtime);
       futimesSync(open.fd, time, time);
+      if (open.replaces !== undefined) renameSync(pathOf(open.path), pathOf(open.replaces));
     } catch (error) {
       throw entryFailure(error, open.entry.name);
-    } finally {
-      closeSync(open.fd);
     }
+    this.#open = undefined;
+    closeSync(open.fd);
   }
 
   /** Sets the modification times of folders last, as writing files into them changes these times. */
@@ -176,6 +185,7 @@ export class TreeWriter implements TarSink {
   /** Closes the folders, and the file that was open when an error occurred. */
   [Symbol.dispose](): void {
     if (this.#open) closeSync(this.#open.fd);
+    if (this.#open?.replaces !== undefined) rmSync(pathOf(this.#open.path), { force: true });
     this.#open = undefined;
     this.#folders[Symbol.dispose]();
   }
@@ -186,7 +196,7 @@ export class TreeWriter implements TarSink {
 
   #rootAttributes(entry: TarEntry): void {
     if (entry.type !== 'directory') throw breakout(entry.name);
-    if (this.#opts.asChroot && entry.name !== '') return;
+    if (this.#opts.isInUse || (this.#opts.asChroot && entry.name !== '')) return;
     this.#folderAttributes(`${this.#folders.ensure([]).path}/.`, entry);
     this.#folderTimes.set('', entry.mtime);
   }
@@ -218,12 +228,8 @@ export class TreeWriter implements TarSink {
 
   #make(path: string, entry: TarEntry): void {
     switch (entry.type) {
-      case 'file': {
-        const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-        const fd = openSync(pathOf(path), flags, 0o600);
-        this.#open = { entry, fd, path, at: 0, endsInHole: false };
-        return;
-      }
+      case 'file':
+        return this.#openFile(path, entry);
       case 'link':
         return linkSync(pathOf(this.#linkTarget(entry)), pathOf(path));
       case 'symlink':
@@ -236,6 +242,12 @@ export class TreeWriter implements TarSink {
         mknod(pathOf(path), (DEVICE_TYPE[entry.type] ?? 0) | 0o600, entry.major, entry.minor);
     }
     this.#attributes(path, entry);
+  }
+
+  #openFile(path: string, entry: TarEntry, replaces?: string): void {
+    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+    const fd = openSync(pathOf(path), flags, 0o600);
+    this.#open = { entry, fd, path, replaces, at: 0, endsInHole: false };
   }
 
   #attributes(path: string, entry: TarEntry): void {

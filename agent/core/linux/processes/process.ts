@@ -42,6 +42,17 @@ export function signalProcess(target: ProcessRef, signal: number | NodeJS.Signal
   return signalPid(target.pid, signal);
 }
 
+/**
+ * Sends a signal to the process group of this process, as a terminal does. If its parent is in that group too, only the process
+ * gets the signal. Returns false if it has ended.
+ */
+export function signalGroupOf(target: ProcessRef, signal: number | NodeJS.Signals): boolean {
+  const [, parent, group] = statFields(target.pid) ?? [];
+  if (!isAlive(target)) return false;
+  const isOwn = Number(group) > 1 && group !== statFields(Number(parent))?.[2];
+  return signalPid(isOwn ? -Number(group) : target.pid, signal);
+}
+
 /** Sends a signal to the process that currently has this pid. Returns false if there is none. */
 export function signalPid(pid: number, signal: number | NodeJS.Signals): boolean {
   try {

@@ -47,16 +47,11 @@ test('wait: the exit status stays true if nothing reads the standard error', asy
   t.deepEqual(await once(child, 'exit'), [0, null]);
 });
 
-test('run: an option among the words of the command is refused, not taken out of it', async (t) => {
-  for (const words of [
-    ['grep', '-e', 'word', 'file'],
-    ['npm', 'test', '--', 'file'],
-    ['ls', '-l'],
-  ]) {
-    const { code, err, changes } = await withEmptyDaemon('run', 'web', ...words);
-    t.deepEqual([code, changes], [125, []]);
-    t.regex(err, /put -- before the command/);
-  }
+test('run: options after the first word of the command belong to the command, but --context is refused there', async (t) => {
+  const late = await withEmptyDaemon('run', 'web', 'migrate', '--context', 'staging');
+  t.deepEqual([late.code, late.changes], [125, []]);
+  t.regex(late.err, /put --context before the service/);
+  t.deepEqual((await withEmptyDaemon('run', 'web', '-T', 'ls', '-l')).changes, ['/shoal/services/web/run']);
   const { changes } = await withEmptyDaemon('run', 'web', '-e', 'A=1', '--', 'grep', '-e', '--', 'file');
   t.deepEqual(changes, ['/shoal/services/web/run']);
 });
