@@ -98,6 +98,28 @@ export interface RequestJson {
   readonly task: string;
 }
 
+/** The requests to one path of a route. Latencies are rounded to two significant digits. */
+export interface RequestRowView {
+  /** Empty if no route has matched. */
+  readonly Service: string;
+  /** Empty for the service's unnamed route. */
+  readonly Route: string;
+  /** Ids are replaced by `:id`. Absent in the row for all other requests of the route, such as those of too many rare paths. */
+  readonly Path?: string;
+  readonly Requests: number;
+  readonly ClientErrors: number;
+  readonly ServerErrors: number;
+  readonly P50Ms: number;
+  readonly P99Ms: number;
+}
+
+export interface RequestSummaryView {
+  /** The busiest first. */
+  readonly Rows: readonly RequestRowView[];
+  /** The ingress nodes. With `Error`, all requests of a node are missing. With `BeginsAt`, its log may have lost earlier ones. */
+  readonly Nodes: readonly { readonly Name: string; readonly Error?: string; readonly BeginsAt?: string }[];
+}
+
 export const INGRESS_ROUTES = {
   /** Lists the HTTP routes with their tasks, certificates and problems. */
   'GET /shoal/routes': operation<{
@@ -108,6 +130,11 @@ export const INGRESS_ROUTES = {
   'GET /shoal/access-log': operation<{ query: LogRange & { name?: string }; lines: LogEntry<RequestJson> }>(
     'logs',
   ),
+  /** Counts those requests by `path` or by `route`. Without `since`, counts an hour. Members get the requests of their services. */
+  'GET /shoal/access-log/summary': operation<{
+    query: { name?: string; since?: string; until?: string; by?: string };
+    reply: RequestSummaryView;
+  }>('logs'),
   /** Lists the hosts of routes with the state of their certificates. */
   'GET /shoal/certificates': operation<{ reply: readonly CertificateView[] }>('view'),
   /** Returns the root certificate of the cluster CA, in PEM. */

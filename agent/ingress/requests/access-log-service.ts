@@ -6,7 +6,9 @@ import { readLog } from '../../core/logs/reader.ts';
 import { inMessages, rangeOf } from '../../exec/container/task-logs.ts';
 import { accessLogIn } from './access-log.ts';
 import { causeOf } from './cause.ts';
-import { clientText, parseLogLine, type RequestLine } from './log-line.ts';
+import { type Entry, entryOf, isForHost } from './entry.ts';
+import { clientText } from './log-line.ts';
+import { summarizeInThread } from './summary/thread.ts';
 
 export interface AccessLogOpts {
   readonly folder: string;
@@ -14,12 +16,7 @@ export interface AccessLogOpts {
   readonly hostname: string;
 }
 
-interface Entry {
-  readonly serviceName: string;
-  readonly request: RequestLine;
-}
-
-/** Provides this node's access log to managers, as lines of JSON (proto/logs.proto). */
+/** Provides this node's access log to managers, as lines of JSON or as a summary (proto/logs.proto). */
 export function accessLogService({ folder, hostname }: AccessLogOpts): Implementation<'AccessLogs'> {
   async function* records(request: AccessLogRequest, signal: AbortSignal): AsyncGenerator<LogRecord> {
     const accepts = ({ data }: LogRecord): boolean => isWanted(entryIn(data), request);
@@ -30,21 +27,23 @@ export function accessLogService({ folder, hostname }: AccessLogOpts): Implement
       if (entry !== undefined) yield { ...record, data: Buffer.from(`${jsonOf(entry, hostname)}\n`) };
     }
   }
-  return { read: (request, { signal }) => inMessages(records(request, signal), request.follow) };
+  return {
+    read: (request, { signal }) => inMessages(records(request, signal), request.follow),
+    summarize: async (request, { signal }) =>
+      summarizeInThread({ path: await accessLogIn(folder), request }, signal),
+  };
 }
 
 function entryIn(data: Uint8Array): Entry | undefined {
-  const text = Buffer.from(data.buffer, data.byteOffset, data.length).toString('latin1', 0, data.length - 1);
-  const tab = text.indexOf('\t');
-  const request = parseLogLine(text.slice(tab + 1));
-  return tab >= 0 && request?.kind === 'request' ? { serviceName: text.slice(0, tab), request } : undefined;
+  return entryOf(
+    Buffer.from(data.buffer, data.byteOffset, data.length).toString('latin1', 0, data.length - 1),
+  );
 }
 
 function isWanted(entry: Entry | undefined, { serviceId, host }: AccessLogRequest): boolean {
   if (entry === undefined) return false;
   if (serviceId !== '' && !entry.request.routeKey.startsWith(`${serviceId}/`)) return false;
-  const name = entry.request.host.toLowerCase().replace(/\.?(:\d*)?$/, '');
-  return host === '' || host === name || host === name.replace(/^[^.]+/, '*');
+  return isForHost(entry.request, host);
 }
 
 function jsonOf({ serviceName, request }: Entry, node: string): string {

@@ -11,7 +11,7 @@ import { rotateIfLarge } from '../../core/logs/rotation.ts';
  */
 
 const MIB = 1024 * 1024;
-const FILES = { driver: 'local', bytesMax: 16 * MIB, filesMax: 4 } as const;
+export const ACCESS_LOG_FILES = { driver: 'local', bytesMax: 16 * MIB, filesMax: 4 } as const;
 const WRITE_AFTER_MS = 100;
 /** Further records are dropped while the disk is slow. */
 const WAITING_BYTES_MAX = 8 * MIB;
@@ -73,7 +73,7 @@ export class AccessLogWriter implements AsyncDisposable {
     if (records.length === 0) return;
     try {
       const path = await accessLogIn(this.#folder);
-      await rotateIfLarge(path, FILES);
+      await rotateIfLarge(path, ACCESS_LOG_FILES);
       // A failed write may have left half a line.
       await appendFile(path, (this.#isFailing ? '\n' : '') + records.join(''), {
         encoding: 'latin1',

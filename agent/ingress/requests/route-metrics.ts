@@ -74,7 +74,7 @@ export class RouteMetrics implements Disposable {
 }
 
 /** Clients treat a status above 599 as an error of the server (RFC 9110, section 15). */
-function statusClassOf(request: RequestLine): string {
+export function statusClassOf(request: RequestLine): string {
   const { status, protocol } = request;
   if (status === undefined) return protocol === PASSED_THROUGH ? 'tls' : 'none';
   if (isCutByTask(request)) return '5xx';

@@ -9,6 +9,7 @@ import { addRangeOptions, printLog, withReasonOfEnd } from '../logs/log-stream.t
 import { printJson } from '../output.ts';
 import { printable } from '../printable.ts';
 import { chosenRoutes, detailLines, HEADINGS, problemLines, rowsOf } from './text.ts';
+import { addTop } from './top.ts';
 
 interface RouteOpts extends ListOpts {
   readonly service?: string;
@@ -29,6 +30,7 @@ export function routeCommand(): Command {
     .option('--pretty', 'print text instead of JSON', false)
     .action(inspect);
   addLogs(route);
+  addTop(route);
   return route;
 }
 

@@ -1,5 +1,7 @@
+import type { RequestSummaryView } from '#proto/api/ingress.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { AccessSummaryRequest } from '#proto/gen/shoal.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -9,6 +11,7 @@ import { type AccessLogQuery, readAccessLogs } from './access-logs.ts';
 import { wholeLines, withClosedLines } from './lines.ts';
 import { StreamMerger } from './merge.ts';
 import type { LogOpts, LogRecord, LogSelector } from './records.ts';
+import { summarizeRequests } from './request-summary.ts';
 import { errorLine, type LogSearchQuery, searchLogs } from './search.ts';
 import { type TaskSourceModules, taskRecords } from './task-source.ts';
 
@@ -25,6 +28,11 @@ const SOURCES_MAX = 500;
 const REASONS_MAX = 20;
 /** For one user. Each search takes one of the 16 threads of every node, which all users and the export share. */
 const SEARCHES_MAX = 5;
+
+const SUMMARY_MS = 3_600_000;
+
+type SummaryQuery = Omit<AccessSummaryRequest, 'sinceMs' | 'untilMs'> &
+  Readonly<Record<'sinceMs' | 'untilMs', number | undefined>>;
 
 /** A line of output, or the final list of reasons why some output is missing. */
 export type LogPiece = LogRecord | { readonly gaps: readonly string[] };
@@ -65,6 +73,13 @@ export class LogBroker {
   /** See `readAccessLogs`. */
   readAccessLogs(query: AccessLogQuery, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     return readAccessLogs(query, this.#modules, signal);
+  }
+
+  /** See `summarizeRequests`. Without `sinceMs`, it counts the last hour of the range. */
+  summarizeRequests(query: SummaryQuery, signal: AbortSignal): Promise<RequestSummaryView> {
+    const { untilMs = Number.MAX_SAFE_INTEGER } = query;
+    const { sinceMs = Math.min(untilMs, this.#modules.clock.wallMs()) - SUMMARY_MS } = query;
+    return summarizeRequests({ ...query, sinceMs, untilMs }, this.#modules, signal);
   }
 
   /** See `searchLogs`. A search above the caller's limit gives only an error line. */

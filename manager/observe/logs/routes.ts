@@ -2,7 +2,7 @@ import { type Answer, implement } from '#proto/api/routes.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { parseUserPattern } from '#proto/base/user-pattern.ts';
 import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, boolQuery, type Reply, streamReply } from '#proto/http/types.ts';
+import { type ApiRequest, boolQuery, json, type Reply, streamReply } from '#proto/http/types.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { type LineConditions, parseFieldCondition } from '#proto/types/log-search.ts';
@@ -20,7 +20,7 @@ import type { LogOpts, LogRange, LogRecord, LogSelector } from './records.ts';
 import { endsLine } from './records.ts';
 
 export type LogManager = ManagerApiModules & {
-  readonly logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'search'>;
+  readonly logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'summarizeRequests' | 'search'>;
 };
 
 export function logRoutes({ reads }: Handlers<LogManager>): Route[] {
@@ -29,6 +29,7 @@ export function logRoutes({ reads }: Handlers<LogManager>): Route[] {
     route('GET /tasks/{id}/logs', 'logs', reads(ofTask)),
     implement('GET /shoal/logs', reads(ofCluster)),
     implement('GET /shoal/access-log', reads(ofRoutes)),
+    implement('GET /shoal/access-log/summary', reads(summaryOfRoutes)),
   ];
 }
 
@@ -120,13 +121,44 @@ function ofRoutes(
   { logs }: LogManager,
 ): Answer<'GET /shoal/access-log'> {
   const range = clusterRangeOf(query);
-  if (!swarmSettingsOf(view.cluster?.spec).accessLog)
-    throw invalid(
-      `the nodes keep no access log: remove the label ${SWARM_SETTINGS.accessLog.label} of the swarm`,
-    );
+  requireAccessLog(view);
   const asked = requestsOf(view, query.get('name') ?? '');
   const selector = view.whole ? ofOneService(view, asked) : asked;
   return streamReply('application/x-ndjson', logs.readAccessLogs({ ...selector, ...range }, signal));
+}
+
+async function summaryOfRoutes(
+  view: StoreView,
+  { query, signal }: ApiRequest,
+  { logs }: LogManager,
+): Promise<Answer<'GET /shoal/access-log/summary'>> {
+  const { sinceNs, untilNs } = rangeOf(query);
+  if (untilNs !== undefined && untilNs < (sinceNs ?? 0n))
+    throw invalid('until is before since: exchange them');
+  const by = query.get('by') ?? 'path';
+  if (by !== 'path' && by !== 'route')
+    throw invalid(`invalid by ${JSON.stringify(by.slice(0, 20))}: expected path or route`);
+  requireAccessLog(view);
+  const { serviceId, host = '' } = requestsOf(view, query.get('name') ?? '');
+  // Nodes know no projects, so they get the services that the caller may read.
+  const allServices = serviceId === undefined && !view.whole;
+  const serviceIds = serviceId
+    ? [serviceId]
+    : allServices
+      ? []
+      : [...view.services.all()].map(({ id }) => id);
+  const [sinceMs, untilMs] = [sinceNs, untilNs].map((ns) =>
+    ns === undefined ? ns : Number(ns / 1_000_000n),
+  );
+  const request = { allServices, serviceIds, host, sinceMs, untilMs, byPath: by === 'path' };
+  return json(await logs.summarizeRequests(request, signal));
+}
+
+function requireAccessLog({ cluster }: StoreView): void {
+  if (!swarmSettingsOf(cluster?.spec).accessLog)
+    throw invalid(
+      `the nodes keep no access log: remove the label ${SWARM_SETTINGS.accessLog.label} of the swarm`,
+    );
 }
 
 /** A name with a dot need not belong to a route, because requests for other hosts are logged, too. */

@@ -124,7 +124,7 @@ export class ApiLab implements AsyncDisposable {
       dialer: { client: unused },
       callReceiver: unused,
       removeProjectImages: () => Promise.resolve(),
-      logs: { read: unused, readAccessLogs: unused, search: unused },
+      logs: { read: unused, readAccessLogs: unused, summarizeRequests: unused, search: unused },
       loads: { of: () => undefined },
       control: this.control,
       controlOf,

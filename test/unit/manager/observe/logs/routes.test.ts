@@ -9,7 +9,8 @@ type Read = Parameters<LogBroker['read']>;
 
 async function setUp(): Promise<{ lab: ApiLab; asked: Read[]; id: string }> {
   const requests: Read[] = [];
-  const logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'search'> = {
+  const logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'summarizeRequests' | 'search'> = {
+    summarizeRequests: () => Promise.resolve({ Rows: [], Nodes: [] }),
     async *search({ caller, ...query }) {
       yield Buffer.from(JSON.stringify({ ...query, caller: caller.name }));
     },
