@@ -89,6 +89,7 @@ log-viewer:
   - GET /containers/{id}/logs
   - GET /services/{id}/logs
   - GET /shoal/access-log
+  - GET /shoal/access-log/summary
   - GET /shoal/logs
   - GET /shoal/network/refused
   - GET /shoal/stacks/{name}/deployments/{number}/log

@@ -1,16 +1,22 @@
+import type { ChangedService } from '#proto/types/deployment.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { isJob } from '#proto/types/specs.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { isStep } from '../../orchestrator/roles.ts';
 import { desiredOf } from '../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { hasFinished } from '../../orchestrator/stops.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
-import type { Member } from './members.ts';
 
 /* The label `shoal.restart-with` in a deployment. A follower has no change of its own containers, and restarts after another service. */
 
+interface Candidate {
+  readonly wanted: ServiceSpec;
+  readonly state: ServiceState | undefined;
+  readonly entry: ChangedService | undefined;
+}
+
 /** Returns the followers, each with the members after which it restarts. The result stays the same while members are written. */
-export function followersOf(members: readonly Member[], isRollback: boolean): Map<Member, Member[]> {
+export function followersOf<Member extends Candidate>(members: readonly Member[], isRollback: boolean): Map<Member, Member[]> {
   const candidates = members.filter(
     (member) =>
       settingsOf(member.wanted).restartWith && mayRestart(member.state) && !getsNewContainers(member),
@@ -32,7 +38,7 @@ export function followersOf(members: readonly Member[], isRollback: boolean): Ma
   return followers;
 }
 
-function getsNewContainers({ state, entry, wanted }: Member): boolean {
+function getsNewContainers({ state, entry, wanted }: Candidate): boolean {
   if (state === undefined || state.service.stopped) return false;
   return changesTasks({ spec: entry?.before ?? state.service.spec }, wanted);
 }
