@@ -16,7 +16,10 @@ interface Candidate {
 }
 
 /** Returns the followers, each with the members after which it restarts. The result stays the same while members are written. */
-export function followersOf<Member extends Candidate>(members: readonly Member[], isRollback: boolean): Map<Member, Member[]> {
+export function followersOf<Member extends Candidate>(
+  members: readonly Member[],
+  isRollback: boolean,
+): Map<Member, Member[]> {
   const candidates = members.filter(
     (member) =>
       settingsOf(member.wanted).restartWith && mayRestart(member.state) && !getsNewContainers(member),
