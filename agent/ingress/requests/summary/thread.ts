@@ -4,7 +4,7 @@ import { Limiter } from '#proto/base/limiter.ts';
 import type { AccessSummary } from '#proto/gen/shoal.ts';
 import type { SummaryJob } from './summarize.ts';
 
-/** A summary takes about a second of one CPU. Further ones wait until their callers give up. */
+/** A full log takes a few seconds of one CPU. Further ones wait until their callers give up. */
 const threads = new Limiter(1);
 /** Lines live shortly, so a small young generation costs little time. */
 const LIMITS = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 256 };
