@@ -110,6 +110,8 @@ const MODULES: Readonly<Record<string, Module>> = {
   'agent/session/assigned.ts': pure(),
   'agent/volumes/plan': pure('agent/volumes', 'agent/core/files'),
   'agent/volumes/database/source/plan': pure('agent/volumes/database/source'),
+  'agent/volumes/database/follower/plan': pure(),
+  'agent/volumes/database/postgres/plan': pure('agent/volumes/database/follower/plan'),
   'agent/ingress/plan': pure(),
   'agent/core/linux': { sees: VALUES, packages: ['koffi'] },
   'agent/core/cdi': { packages: ['ajv', 'yaml'] },

@@ -142,6 +142,8 @@ export interface ClusterNetworkRequest {
   readonly aliases: readonly string[];
   /** Address that the container must get; by default any free one. */
   readonly address?: string;
+  /** See `Helper`. */
+  readonly followedVolume?: string;
 }
 
 /** Attaches standalone containers to the cluster's networks. Implemented by this node's cluster code. */

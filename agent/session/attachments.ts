@@ -164,13 +164,14 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
   }
 
   /** Asks managers for an address until one answers or the time has passed. */
-  async #ask({ network, containerId, address = '', ...named }: ClusterNetworkRequest): Promise<AttachReply> {
+  async #ask(request: ClusterNetworkRequest): Promise<AttachReply> {
+    const { network, containerId, address = '', followedVolume = '' } = request;
     const { clock } = this.#modules;
     const untilMs = clock.monotonicMs() + ASK_AGAIN_MS_MAX;
     for (;;) {
       try {
         return await this.#call(this.#stopping.signal, (managers, opts) =>
-          managers.attach({ network, containerId, names: allNames(named), address }, opts),
+          managers.attach({ network, containerId, names: allNames(request), address, followedVolume }, opts),
         );
       } catch (error) {
         if (!TEMPORARY.includes(codeOf(error))) throw error;

@@ -1,5 +1,5 @@
 import { lstatSync, renameSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { TaskId } from '#proto/types/ids.ts';
@@ -177,6 +177,13 @@ export class EngineDisk implements VolumeDisk {
 
   setStandbyAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
     return this.#setAsideFrom(this.#standbys, name, aside);
+  }
+
+  /** Deletes the listings by which the next round would take files of the standby copy as unchanged. */
+  async forgetStandbyListings(name: string): Promise<void> {
+    const { workPath } = this.#standbys.pathsOf(name);
+    await rm(workPath, { recursive: true, force: true });
+    await syncToDisk(dirname(workPath));
   }
 
   removeStandby(name: string): Promise<void> {

@@ -8,6 +8,7 @@ import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assign
 import { isWitness } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import { readableData } from './access.ts';
+import type { Followers } from './database/follower/followers.ts';
 import type { LogSources } from './database/source/log-sources.ts';
 import type { VolumeContainer } from './disk.ts';
 import { type Objection, objectionTo } from './plan/admission.ts';
@@ -22,6 +23,7 @@ export interface NodeVolumesModules
     Pick<ReporterModules, 'send' | 'random'> {
   /** Absent where no task has a process. */
   readonly sources?: Pick<LogSources, 'assign' | 'report'>;
+  readonly followers?: Pick<Followers, 'assign' | 'report'>;
 }
 
 /** The request of another node to read a volume. */
@@ -80,6 +82,7 @@ export class NodeVolumes implements AsyncDisposable {
     const before = this.#assigned;
     this.#assigned = assigned;
     this.#modules.sources?.assign(assigned);
+    this.#modules.followers?.assign(assigned);
     if (before?.volumes !== assigned.volumes) {
       this.#claim(assigned);
       const known = before === undefined ? this.#modules.disk.names() : before.volumes.keys();
@@ -213,7 +216,15 @@ export class NodeVolumes implements AsyncDisposable {
 
   #reportOf(name: string, keeper: VolumeKeeper): ReportedVolume | undefined {
     const [report, logSource] = [keeper.report(this.#sizes.of(name)), this.#modules.sources?.report(name)];
-    return report && logSource ? { ...report, logSource } : report;
+    const logCopies = this.#modules.followers?.report(name) ?? [];
+    if (report === undefined && logCopies.length === 0) return undefined;
+    return {
+      name,
+      asides: [],
+      ...report,
+      ...(report && logSource && { logSource }),
+      ...(logCopies.length > 0 && { logCopies }),
+    };
   }
 
   /** Returns undefined until every name has been read: the managers take a name that a report leaves out as gone. */

@@ -9,6 +9,7 @@ import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { type OperationStep, STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { OperationStatus, WriteMark } from '#proto/types/volumes/volume.ts';
 import { namesOf, readableData } from './access.ts';
+import { BrokenLogError } from './database/replay/replay-log.ts';
 import type { LocalVolume, StagingPaths, VolumeDisk } from './disk.ts';
 import { replacementObstacle, standbyFaultOf } from './plan/admission.ts';
 import { hasData, isStagedFor } from './plan/next-change.ts';
@@ -92,7 +93,12 @@ export class StepRun implements AsyncDisposable {
       log.warn('an operation on a volume has failed', { volume: this.#volume.id, kind, step, err });
       const { pauseMsMax } = volumeSettingsOf({ labels: this.#volume.settings });
       const overrun = err instanceof PauseOverrunError && { pauseMs: Math.ceil(pauseMsMax) };
-      this.#status = { ...this.#status, error: messageOf(err), ...overrun };
+      this.#status = {
+        ...this.#status,
+        error: messageOf(err),
+        ...overrun,
+        ...(err instanceof BrokenLogError && { isLogDamaged: true }),
+      };
     }
     onEnd();
   }

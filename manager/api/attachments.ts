@@ -28,8 +28,15 @@ export function attachmentService(modules: ClusterApiModules): Implementation<'A
   // This manager has authenticated the node, and makes the change with its own rights.
   const change = { caller: ADMINISTRATOR, method: 'POST' };
   return {
-    async attach({ network, containerId, names, address }, call) {
-      const body: AttachmentRequest = { network, containerId, names, address, nodeId: nodeOf(call) };
+    async attach({ network, containerId, names, address, followedVolume }, call) {
+      const body: AttachmentRequest = {
+        network,
+        containerId,
+        names,
+        address,
+        followedVolume,
+        nodeId: nodeOf(call),
+      };
       return await changeOnLeader(api, { ...change, target: '/attachments', body });
     },
     async detach({ ids }, call) {

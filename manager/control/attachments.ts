@@ -25,6 +25,8 @@ export interface AttachmentRequest {
   readonly names: readonly string[];
   /** IPv4 or IPv6 address that the container must get; empty for any free one. */
   readonly address: string;
+  /** For the follower of a database's log: its volume. */
+  readonly followedVolume?: string;
 }
 
 /** An attachment with the name of its network. */
@@ -56,7 +58,7 @@ export class Attachments {
     const { store, mutex } = this.#modules;
     const network = await mutex.run(async () => {
       const view = store.view();
-      const found = findAttachable(view, request.network);
+      const found = (request.followedVolume ? findFollowed : findAttachable)(view, request);
       const address = request.address.includes(':')
         ? ipv4AddressFor(found, request.address)
         : request.address;
@@ -99,7 +101,7 @@ export class Attachments {
 }
 
 /** Throws FORBIDDEN with Docker's message if containers outside services may not join the network. */
-function findAttachable(view: StoreView, ref: string): Network {
+function findAttachable(view: StoreView, { network: ref }: AttachmentRequest): Network {
   const network = findNetwork(view, ref);
   if (network.spec.attachable && isOverlay(network)) return network;
   if (network.spec.attachable)
@@ -109,6 +111,24 @@ function findAttachable(view: StoreView, ref: string): Network {
     );
   const reason = `rpc error: code = PermissionDenied desc = network ${network.spec.name} not manually attachable`;
   throw new ShoalError('FORBIDDEN', `Could not attach to network ${ref}: ${reason}`);
+}
+
+/** Throws FORBIDDEN unless the node follows the volume's log, and the database's server is on the network. */
+function findFollowed(
+  view: StoreView,
+  { network: ref, nodeId, followedVolume = '' }: AttachmentRequest,
+): Network {
+  const [network, log] = [findNetwork(view, ref), view.volumes.get(followedVolume)?.log];
+  const tasks = log?.chain?.nodeId === nodeId ? view.tasks.byService(log.serviceId) : [];
+  if (
+    isOverlay(network) &&
+    tasks.some((task) => task.networks.some(({ networkId }) => networkId === network.id))
+  )
+    return network;
+  throw new ShoalError(
+    'FORBIDDEN',
+    `node ${nodeId} does not follow a database of volume ${followedVolume} on network ${network.spec.name}`,
+  );
 }
 
 function checkRequestedAddress(network: Network, text: string): void {
@@ -123,7 +143,7 @@ function checkRequestedAddress(network: Network, text: string): void {
 function attachmentOf(
   view: StoreView,
   network: Network,
-  { nodeId, containerId, names, address: requestedAddress }: AttachmentRequest,
+  { nodeId, containerId, names, address: requestedAddress, followedVolume }: AttachmentRequest,
 ): Omit<ContainerAttachment, 'version' | 'createdAtMs' | 'updatedAtMs'> {
   const id = attachmentId(containerId, network.id);
   const known = view.attachments.get(id);
@@ -131,6 +151,7 @@ function attachmentOf(
   else if (known.nodeId !== nodeId)
     throw new ShoalError('FORBIDDEN', `container ${containerId} belongs to another node`);
   const address = known?.address;
+  const serviceId = followedVolume ? view.volumes.get(followedVolume)?.log?.serviceId : undefined;
   const isKept = address !== undefined && ['', address.split('/')[0]].includes(requestedAddress);
   return {
     id,
@@ -139,6 +160,7 @@ function attachmentOf(
     names,
     ...(requestedAddress === '' ? {} : { requestedAddress }),
     ...(isKept ? { address } : {}),
+    ...(serviceId && { serviceId }),
   };
 }
 

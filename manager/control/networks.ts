@@ -6,6 +6,7 @@ import { type NetworkId, newId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Network, Stored } from '#proto/types/objects.ts';
 import { isPredefined, type NetworkSpec, networkIdsOf, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { checkAddressing } from '../allocator/networks.ts';
+import { standaloneAttachments } from '../orchestrator/attachments.ts';
 import { isOverlay } from '../orchestrator/endpoints.ts';
 import { hasTasksOn, networkRemoval } from '../orchestrator/network-tasks.ts';
 import { firstObstacle, isSwitching, switchedOn, withWireguard } from '../orchestrator/nodes/wireguard.ts';
@@ -204,8 +205,7 @@ function refuseRemoval(view: StoreView, { id, spec }: Network): void {
 
 /** Returns the attachment of any standalone container on the network; undefined if there is none. */
 function attachmentOn(view: StoreView, network: NetworkId): ContainerAttachment | undefined {
-  for (const attachment of view.attachments.all()) if (attachment.networkId === network) return attachment;
-  return undefined;
+  return standaloneAttachments(view).find(({ networkId }) => networkId === network);
 }
 
 /** Returns whether `docker network prune` may remove the network: created by a user, and without services or containers. */

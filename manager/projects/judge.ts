@@ -10,6 +10,7 @@ import { findByNames } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { checkAddressing } from '../allocator/networks.ts';
 import { checkReplicas } from '../control/service-checks.ts';
+import { standaloneAttachments } from '../orchestrator/attachments.ts';
 import { placementViolations } from '../orchestrator/policy/placement.ts';
 import type { Subject, Violation } from '../orchestrator/policy/rules.ts';
 import {
@@ -222,7 +223,7 @@ function judgeNetwork(claims: Claims, { row, previous }: RowEvent<'network'>): v
   const isRemoved = row === undefined || row.pendingDelete;
   if (!isRemoved || spec.ingress) refuseViolations(subject.project, object, networkViolations(subject, spec));
   if (isRemoved) {
-    const isAttached = [...before.attachments.all()].some(({ networkId }) => networkId === id);
+    const isAttached = standaloneAttachments(before).some(({ networkId }) => networkId === id);
     if (isAttached || isUsedByOthers(claims, subject, ({ task }) => networkIdsOf(task).includes(id)))
       throw inUse(object);
   }

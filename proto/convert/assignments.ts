@@ -228,6 +228,7 @@ const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
   slot: optional(uint64),
   standby: optional(flag),
   zone: optional(text),
+  countsAs: optional(text),
   isShut: optional(flag),
   routeTarget: optional(routeTarget),
   startPhase: optional(word<StartPhase>('phase of a start', { preparing: true, starting: true })),

@@ -1,8 +1,8 @@
 import type * as wire from '../gen/shoal.ts';
-import type { AttachmentId, NetworkId, NodeId } from '../types/ids.ts';
+import type { AttachmentId, NetworkId, NodeId, ServiceId } from '../types/ids.ts';
 import type { ContainerAttachment } from '../types/objects.ts';
 import { rowConverter } from './common.ts';
-import { id, list, optional, text } from './shape.ts';
+import { id, list, optional, since, text } from './shape.ts';
 
 export const containerAttachment = rowConverter<ContainerAttachment, wire.ContainerAttachment>('attachment', {
   id: id<AttachmentId>(),
@@ -11,4 +11,5 @@ export const containerAttachment = rowConverter<ContainerAttachment, wire.Contai
   names: list(text),
   requestedAddress: optional(text),
   address: optional(text),
+  serviceId: optional(since({ release: '0.7.0', what: 'the log of a database' }, id<ServiceId>())),
 });

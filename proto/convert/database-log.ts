@@ -2,6 +2,7 @@ import type * as wire from '../gen/shoal.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
 import type * as types from '../types/volumes/database-log.ts';
 import { stamp } from './backup.ts';
+import { registryAuth } from './container-spec.ts';
 import { flag, id, list, messageConverter, optional, since, text, uint32, uint64, word } from './shape.ts';
 
 const NEED = { release: '0.7.0', what: 'the log of a database' } as const;
@@ -96,12 +97,6 @@ export const databaseLog = since(
   }),
 );
 
-export const logServer = messageConverter<types.LogServer, wire.LogServer>('server of a log', {
-  taskId: id<TaskId>(),
-  networkId: id<NetworkId>(),
-  address: text,
-});
-
 const baseMount = messageConverter<types.BaseMount, wire.BaseMount>('mount of a database', {
   volume: text,
   target: text,
@@ -136,3 +131,20 @@ export const logReplay = since(
     mayHurry: optional(flag),
   }),
 );
+
+export const logServer = messageConverter<types.LogServer, wire.LogServer>('server of a log', {
+  image: messageConverter<types.LogServer['image'], wire.LogServerImage>('image of a database', {
+    image: text,
+    registryAuth: optional(registryAuth),
+  }),
+  mounts: list(baseMount),
+  task: optional(
+    messageConverter<types.LogServerTask, wire.LogServerTask>('task of a database', {
+      networkId: id<NetworkId>(),
+      networkName: text,
+      address: text,
+      zone: optional(text),
+      service: optional(text),
+    }),
+  ),
+});

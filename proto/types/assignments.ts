@@ -208,6 +208,8 @@ export interface EndpointInfo {
   readonly isShut?: boolean;
   /** See `Reach.zone`. */
   readonly zone?: string;
+  /** For the follower of a database's log: `Reach.service` of the server. */
+  readonly countsAs?: string;
 }
 
 /** Where ingress nodes send the requests for a task. */

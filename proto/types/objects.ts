@@ -437,4 +437,6 @@ export interface ContainerAttachment extends Stored {
   readonly requestedAddress?: string;
   /** CIDR. Absent until allocated. */
   readonly address?: string;
+  /** For the follower of a database's log: the server's service. The follower ends with its task, so it keeps no network in use. */
+  readonly serviceId?: ServiceId;
 }

@@ -10,7 +10,8 @@ export function emitContainer(
   extra: Readonly<Record<string, string>> = {},
   isRoutine = false,
 ): void {
-  const { config, extras } = container.spec;
+  const { config, extras, helper } = container.spec;
+  if (helper) return;
   const attributes = { ...config.Labels, ...extra, image: config.Image, name: container.name };
   const firstProject = extras?.origin?.projectId ?? extras?.origin?.project;
   const owner = { serviceId: serviceIdOf(container), firstProject, isRoutine };

@@ -18,6 +18,11 @@ export class ContainerSet {
     return [...this.#byId.values()];
   }
 
+  /** Returns the containers other than Shoal's helpers. */
+  listed(): Container[] {
+    return this.all().filter(({ spec }) => spec.helper === undefined);
+  }
+
   hasName(name: string): boolean {
     return this.#idByName.has(name);
   }
@@ -54,7 +59,8 @@ export class ContainerSet {
   /** Finds a container by id, name, link name (`web/db`) or unique id prefix. Throws NOT_FOUND `No such container: X`. */
   find(idOrName: string): Container {
     const name = idOrName.startsWith('/') ? idOrName.slice(1) : idOrName;
-    const exact = this.#byId.get(idOrName) ?? this.#byId.get(this.#idByName.get(name) ?? '');
+    const named = this.#byId.get(this.#idByName.get(name) ?? '');
+    const exact = this.#byId.get(idOrName) ?? (named?.spec.helper ? undefined : named);
     return exact ?? this.#byLinkName(name) ?? this.#byPrefix(idOrName);
   }
 
@@ -65,7 +71,7 @@ export class ContainerSet {
   }
 
   #byPrefix(prefix: string): Container {
-    const matches = /^[0-9a-f]+$/.test(prefix) ? this.all().filter(({ id }) => id.startsWith(prefix)) : [];
+    const matches = /^[0-9a-f]+$/.test(prefix) ? this.listed().filter(({ id }) => id.startsWith(prefix)) : [];
     if (matches.length > 1) throw invalid(`Multiple IDs found with provided prefix: ${prefix}`);
     if (matches[0]) return matches[0];
     throw new ShoalError('NOT_FOUND', `No such container: ${prefix}`, { subcode: 'no-container' });

@@ -159,6 +159,22 @@ export interface CreateRequest {
   readonly platform?: string;
   /** The mounts below read-only bind mounts stay writable, as before API 1.44. */
   readonly writableSubmounts?: boolean;
+  readonly helper?: Helper & { readonly folders: readonly HelperFolder[] };
+}
+
+/** Marks a container that Shoal runs for itself. It is in no list, has no events, and is found only by its full id. */
+export interface Helper {
+  readonly role: 'follower' | 'program';
+  /** The volume whose log it receives. It may join a network of that database, and counts as one of its tasks there. */
+  readonly followedVolume?: string;
+}
+
+/** A directory in the data root that a helper mounts like a volume. */
+export interface HelperFolder {
+  readonly source: string;
+  readonly destination: string;
+  readonly subpath?: string;
+  readonly isWritable: boolean;
 }
 
 export type ContainerStatus =

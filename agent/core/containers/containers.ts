@@ -70,8 +70,9 @@ export class ContainerEngine implements Containers {
     return this.#core.containers.find(idOrName);
   }
 
+  /** Returns the containers that users see. */
   all(): Container[] {
-    return this.#core.containers.all();
+    return this.#core.containers.listed();
   }
 
   create(

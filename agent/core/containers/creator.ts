@@ -28,7 +28,7 @@ import { appArmorWarnings } from '../oci/security.ts';
 import { checkConflicts, checkUserNamespace } from './conflicts.ts';
 import { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
-import type { CreateRequest, EndpointConfig } from './container-types.ts';
+import type { CreateRequest, EndpointConfig, Helper } from './container-types.ts';
 import { userNamespaceOf, withJoinedIds } from './namespaces.ts';
 import { refuseRuleLabels } from './reach.ts';
 import {
@@ -76,7 +76,8 @@ export class Creator {
   ): Promise<{ id: string; warnings: string[] }> {
     const { containers, random, events, machine } = this.#modules;
     const isTaken = (word: string): boolean => containers.hasName(word);
-    const bare = name ? checkedContainerName(name) : randomName(random, isTaken);
+    const chosen = request.helper ? `shoal-${request.helper.role}-${randomId(random).slice(0, 12)}` : name;
+    const bare = chosen ? checkedContainerName(chosen) : randomName(random, isTaken);
     const id = extras && request.config.Hostname ? namedContainerId(randomId(random)) : randomId(random);
     containers.reserve(bare, id);
     try {
@@ -131,7 +132,11 @@ export class Creator {
     refuseRuleLabels(requestedConfig.Labels ?? {});
     if (userNamespaceOf(request, this.#modules)) checkUserNamespace(requestedHostConfig);
     const image = await this.#image(request);
-    const merged = mergedConfig(requestedConfig, image.config);
+    // A helper has no use for the image's volumes, labels and health check.
+    const merged = mergedConfig(
+      requestedConfig,
+      request.helper ? { Env: image.config.Env ?? [] } : image.config,
+    );
     const hostConfig = withJoinedIds(
       completedHostConfig(requestedHostConfig, machine, opts.defaults),
       this.#modules.containers,
@@ -159,6 +164,7 @@ export class Creator {
         : this.#endpoints(hostConfig.NetworkMode ?? 'bridge', endpoints, extras),
       cgroupParent: storedCgroupParent(opts),
       ...(extras ? { extras } : {}),
+      ...(request.helper && { helper: withoutFolders(request.helper) }),
     };
   }
 
@@ -203,7 +209,7 @@ export class Creator {
     const { rootfs, state } = this.#modules;
     const mounts = await this.#mounts(planned, request);
     await this.#findBindSources(mounts);
-    const spec = { ...planned, mounts: mounts.map(({ mount }) => mount) };
+    const spec = { ...planned, mounts: [...mounts.map(({ mount }) => mount), ...helperMountsOf(request)] };
     try {
       await rootfs.create(spec.id, imagesOf(spec));
       await this.#copyUp(spec, mounts);
@@ -294,6 +300,17 @@ export class Creator {
       await (isProtected ? volumes.fill(name, copy) : copy());
     });
   }
+}
+
+function withoutFolders({ folders: _, ...helper }: NonNullable<CreateRequest['helper']>): Helper {
+  return helper;
+}
+
+function helperMountsOf({ helper }: CreateRequest): MountPoint[] {
+  return (helper?.folders ?? []).map(({ isWritable: rw, ...place }) => ({
+    ...place,
+    ...{ type: 'bind', mode: '', rw, propagation: 'rprivate', isMapped: true },
+  }));
 }
 
 /** Throws NOT_FOUND; the client then pulls the image for the requested platform. docker-py does so only for these words of Docker 26. */

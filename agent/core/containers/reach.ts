@@ -9,10 +9,10 @@ import type { ContainerSpec } from './record.ts';
 
 /** Returns what a container may connect to. A task's own labels grant nothing: the managers decide by those of its service. */
 export function reachRequestOf(spec: ContainerSpec): Pick<SandboxRequest, 'reach' | 'buildProject'> {
-  const { id, reach, extras, config, buildStep } = spec;
+  const { id, reach, extras, config, buildStep, helper } = spec;
   if (buildStep !== undefined)
     return { reach: reachOfStep(id, buildStep.project), buildProject: buildStep.project ?? DEFAULT_PROJECT };
-  if (extras !== undefined) return reach === undefined ? {} : { reach };
+  if (extras ?? helper) return reach === undefined ? {} : { reach };
   return settingsOf({ labels: config.Labels ?? undefined }).reachesMetadata
     ? { reach: { hasMetadata: true } }
     : {};

@@ -5,7 +5,7 @@ import type { ContainerConfig } from '../image/container-config.ts';
 import type { Descriptor } from '../image/oci.ts';
 import type { ProcessRef } from '../linux/processes/process.ts';
 import type { Sandbox } from '../networks/node-network.ts';
-import type { ContainerStatus, EndpointConfig, HealthState, HostConfig } from './container-types.ts';
+import type { ContainerStatus, EndpointConfig, HealthState, Helper, HostConfig } from './container-types.ts';
 
 /** The time value with which Docker says "never". */
 export const ZERO_TIME = '0001-01-01T00:00:00Z';
@@ -38,6 +38,8 @@ export interface MountPoint {
   readonly subpath?: string;
   /** True for a volume without a given name. `docker rm --volumes` removes it together with the container. */
   readonly anonymous?: boolean;
+  /** A bind mount whose owners a user namespace maps, as it does those of a local volume. */
+  readonly isMapped?: boolean;
 }
 
 export interface EndpointRecord {
@@ -73,7 +75,8 @@ export interface ContainerSpec {
   /** Links on the default bridge; see networks/links.ts. */
   readonly links?: readonly LinkRecord[];
   readonly extras?: TaskExtras;
-  /** What a task may connect to, as the managers last decided. */
+  readonly helper?: Helper;
+  /** What a task or a helper may connect to, as the managers last decided. */
   readonly reach?: Reach;
   /** Present for a build step. The builds of administrators have no project. */
   readonly buildStep?: { readonly project?: string };

@@ -268,7 +268,7 @@ export class Starter implements AsyncDisposable {
   #networkEvent(action: 'connect' | 'disconnect', networkId: string, spec: ContainerSpec): void {
     const { networks, events } = this.#core;
     const [name] = Object.entries(spec.endpoints).find(([, on]) => on.networkId === networkId) ?? [];
-    if (name === undefined) return;
+    if (name === undefined || spec.helper) return;
     const type = networks.get(networkId)?.driver ?? 'overlay';
     events.emit('network', action, networkId, { container: spec.id, name, type });
   }

@@ -120,8 +120,8 @@ function wholeSource(
   { rootfs, users }: Modules,
 ): string {
   const { name, source, imageId } = point;
-  const isLocalVolume = name !== undefined && !isPluginMount(point);
-  if (imageId === undefined) return isLocalVolume && users ? users.mappedUnlessMounted(source) : source;
+  const isMapped = point.isMapped ?? (name !== undefined && !isPluginMount(point));
+  if (imageId === undefined) return isMapped && users ? users.mappedUnlessMounted(source) : source;
   const path = join(folder, String(index));
   mkdirSync(path, { recursive: true, mode: PASSABLE });
   rootfs.mountImage(imageId, path, users, rootfs.placesLayer(containerId, index));

@@ -59,7 +59,7 @@ export interface ResolvedEndpoints {
  * `attach` is called for each network that is not local.
  */
 export async function resolveEndpoints(
-  spec: Pick<ContainerSpec, 'id' | 'name' | 'config' | 'endpoints' | 'extras'>,
+  spec: Pick<ContainerSpec, 'id' | 'name' | 'config' | 'endpoints' | 'extras' | 'helper'>,
   networks: Networks,
   attach: AttachableNetworks['attach'],
 ): Promise<ResolvedEndpoints> {
@@ -84,7 +84,7 @@ export async function resolveEndpoints(
  * and IPv6 addresses determine each other.
  */
 export function clusterRequest(
-  spec: Pick<ContainerSpec, 'id' | 'name' | 'config'>,
+  spec: Pick<ContainerSpec, 'id' | 'name' | 'config' | 'helper'>,
   network: string,
   config: EndpointConfig | null,
 ): ClusterNetworkRequest {
@@ -96,6 +96,7 @@ export function clusterRequest(
     names: dnsNames(spec),
     aliases: config?.Aliases ?? [],
     ...(address ? { address } : {}),
+    ...(spec.helper?.followedVolume && { followedVolume: spec.helper.followedVolume }),
   };
 }
 

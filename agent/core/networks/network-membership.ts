@@ -45,7 +45,7 @@ export class NetworkMembership {
 
   /** Returns the containers that currently have an address on a network. */
   members(networkId: string): { container: Container; attachment: AttachmentInfo }[] {
-    return this.#core.containers.all().flatMap((container) => {
+    return this.#core.containers.listed().flatMap((container) => {
       const attachments = container.run.sandbox?.attachments ?? [];
       return attachments
         .filter((attachment) => attachment.networkId === networkId)

@@ -51,6 +51,7 @@ import type { AttachableSwitch } from './attachable-switch.ts';
 import { leaveBalancing } from './leave-balancing.ts';
 import { rebootWhenAsked } from './reboot.ts';
 import { absenceAnnouncer } from './volumes/departure.ts';
+import { removeFollowers } from './volumes/followers.ts';
 import { LEASE_TERMS, openLeases } from './volumes/leases.ts';
 import { openVolumes, type VolumesModules } from './volumes/open.ts';
 
@@ -367,6 +368,7 @@ export async function clearTasks(
   });
   try {
     await endLeaseKeeper(machine.leaseKeeper, machine.engine.modules);
+    await removeFollowers(machine);
     await leaveVolumes(new EngineDisk(machine.engine.modules), machine.engine.modules.clock);
   } catch (err) {
     log.warn('cannot release every volume of the swarm, leaving it anyway', { err });

@@ -3,6 +3,7 @@ import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { SecretOrConfig, Stored } from '#proto/types/objects.ts';
 import { type LabelMap, networkIdsOf, type ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { standaloneAttachments } from '../../orchestrator/attachments.ts';
 import { networkRemoval } from '../../orchestrator/network-tasks.ts';
 import { idsNamedByLabels } from '../../orchestrator/routes/files.ts';
 import {
@@ -137,7 +138,7 @@ function networkRemovals(
   const used = new Set([
     ...specs.flatMap(({ task }) => networkIdsOf(task)),
     ...kept.flatMap(({ spec }) => spec.networks),
-    ...[...view.attachments.all()].map(({ networkId }) => networkId),
+    ...standaloneAttachments(view).map(({ networkId }) => networkId),
   ]);
   return ofStack(view.networks.all(), stack)
     .filter((network) => !network.pendingDelete && !used.has(network.id) && isChosen(network))

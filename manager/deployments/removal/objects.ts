@@ -7,6 +7,7 @@ import { networkIdsOf } from '#proto/types/specs.ts';
 import { findByNames, STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
+import { standaloneAttachments } from '../../orchestrator/attachments.ts';
 import { networkRemoval } from '../../orchestrator/network-tasks.ts';
 import { secretAndConfigIdsOf } from '../../orchestrator/secret-versions.ts';
 import { isLost } from '../../orchestrator/slots.ts';
@@ -138,7 +139,7 @@ function usesOutside(view: StoreView, stack: string, leaving: readonly Service[]
   return new Set<string>([
     ...specs.flatMap(({ task }) => [...networkIdsOf(task), ...secretAndConfigIdsOf(task)]),
     ...named,
-    ...[...view.attachments.all()].map(({ networkId }) => networkId),
+    ...standaloneAttachments(view).map(({ networkId }) => networkId),
   ]);
 }
 

@@ -9,7 +9,7 @@ import { isAttachmentId, type NetworkId, type NodeId, type ServiceId } from '#pr
 import type { Service } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
 import { ingressFile, ingressFileKeys } from './ingress/files.ts';
-import { routePortsOfPeer } from './reach.ts';
+import { followerReachOf, routePortsOfPeer } from './reach.ts';
 import {
   attachedEndpoint,
   endpointInfo,
@@ -123,7 +123,7 @@ function sharedEndpoint(view: StoreView, id: EndpointId): SharedRow<EndpointInfo
   if (isAttachmentId(id)) {
     const attachment = view.attachments.get(id);
     const row = attachment && attachedEndpoint(attachment);
-    return row && { row, needs: [[attachment.networkId]] };
+    return row && { row: { ...row, ...followerReachOf(view, attachment) }, needs: [[attachment.networkId]] };
   }
   const task = view.tasks.get(id);
   const service = task && view.services.get(task.serviceId);

@@ -7,7 +7,7 @@ import type {
   NodeSelf,
   ServiceInfo,
 } from '#proto/types/assignments.ts';
-import type { Node, Service, Task } from '#proto/types/objects.ts';
+import type { ContainerAttachment, Node, Service, Task } from '#proto/types/objects.ts';
 import { DEFAULT_BRIDGE, onlyNodePorts, type Reach } from '#proto/types/reach.ts';
 import { settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { isTrial } from '#proto/types/trial.ts';
@@ -64,6 +64,16 @@ function grantsOf({ cluster }: StoreView, { exceptions, isConfined, preview, spe
 
 export function endpointZoneOf(view: StoreView, service: Service | undefined): Pick<EndpointInfo, 'zone'> {
   return service === undefined ? {} : zoneOf(holderOf(view, service));
+}
+
+/** The follower of a database's log counts as a task of the server. */
+export function followerReachOf(
+  view: StoreView,
+  { serviceId }: ContainerAttachment,
+): Pick<EndpointInfo, 'zone' | 'countsAs'> {
+  const service = serviceId && view.services.get(serviceId);
+  const countsAs = service && networkRulesOf(view, service).service;
+  return { ...endpointZoneOf(view, service), ...(countsAs && { countsAs }) };
 }
 
 export function routePortsOfPeer(view: StoreView, node: Node): Pick<NetworkPeer, 'routePorts'> {

@@ -40,7 +40,7 @@ import {
   shortContainerId,
 } from './rows.ts';
 import { renamedServices } from './service-names.ts';
-import { changedVolumes } from './volumes/changed.ts';
+import { changedVolumes, followedVolumesOf } from './volumes/changed.ts';
 
 /*
  * Finds the nodes and rows that a store change affects. Uses only the change itself, so that unaffected nodes cost nothing.
@@ -85,6 +85,7 @@ function reachTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
   const { services, tasks, hasNewSettings, peers } = reachChanges(events, view);
   return [
     ...serviceRows(services),
+    ...services.flatMap((service) => followerRows(service, view)),
     ...tasks.flatMap((task) => [
       ...ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),
       ...endpointScopes([task], view).map((scope) => ({ scope, topic: 'endpoints', id: task.id }) as const),
@@ -92,6 +93,23 @@ function reachTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
     ...(hasNewSettings ? [{ scope: ALL, topic: 'self', id: 'reach' } as const] : []),
     ...peers.map((id) => ({ scope: ALL, topic: 'peers', id }) as const),
   ];
+}
+
+/** Returns the rows by which the followers of a database's log have the zone and the name of its service. */
+function followerRows({ id: serviceId }: Service, view: StoreView): ChangedRow[] {
+  return followedVolumesOf(view, serviceId).flatMap(({ nodeId, id }): ChangedRow[] => [
+    { scope: { kind: 'node', id: nodeId }, topic: 'volumes', id },
+    ...view.attachments
+      .byNode(nodeId)
+      .filter((each) => each.serviceId === serviceId)
+      .map(
+        (each): ChangedRow => ({
+          scope: { kind: 'network', id: each.networkId },
+          topic: 'endpoints',
+          id: each.id,
+        }),
+      ),
+  ]);
 }
 
 function ingressTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {

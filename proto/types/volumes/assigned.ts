@@ -19,7 +19,7 @@ export interface AssignedVolume
   /** The volume's settings, with the swarm's as defaults. Read them with `volumeSettingsOf({ labels: settings })`. */
   readonly settings: LabelMap;
   readonly operation?: AssignedOperation;
-  /** For the follower's node, while the server has a task. */
+  /** Only for the follower's node. */
   readonly logServer?: LogServer;
 }
 

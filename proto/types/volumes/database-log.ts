@@ -1,4 +1,5 @@
 import type { NetworkId, NodeId, ServiceId, TaskId } from '../ids.ts';
+import type { RegistryAuth } from '../specs.ts';
 import type { VolumeStamp } from './stamp.ts';
 
 /* The transaction log of a database, which a follower receives. docs/design/database-log.md has the protocol. */
@@ -164,12 +165,23 @@ export interface LogTarget {
   readonly untilMs?: number;
 }
 
-/** Where the follower finds the server's task. */
+/** What the follower's node knows of the server: of its task, or without one, of its service. */
 export interface LogServer {
-  readonly taskId: TaskId;
+  readonly image: { readonly image: string; readonly registryAuth?: RegistryAuth };
+  /** Its named volumes. */
+  readonly mounts: readonly BaseMount[];
+  /** Present from the start of a task to its end, also while its node is down. */
+  readonly task?: LogServerTask;
+}
+
+/** Where the follower finds the server, and as what it connects. `zone` and `service` are those of `Reach`. */
+export interface LogServerTask {
   readonly networkId: NetworkId;
+  readonly networkName: string;
   /** Without a prefix length. */
   readonly address: string;
+  readonly zone?: string;
+  readonly service?: string;
 }
 
 /** Asks an operation to apply the log of a chain to the files, before they become the data. */

@@ -144,6 +144,7 @@ const endpointInfo = object<EndpointInfo>(
     slot: count,
     standby: flag,
     zone: text,
+    countsAs: text,
     routeTarget,
     isShut: fc.boolean(),
     startPhase: fc.constantFrom('preparing', 'starting'),

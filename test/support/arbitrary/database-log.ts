@@ -1,7 +1,7 @@
 import type * as types from '#proto/types/volumes/database-log.ts';
 import type { VolumeStamp } from '#proto/types/volumes/stamp.ts';
 import fc from '#test/support/fast-check.ts';
-import { anyId, count, flag, object, shortList, text, uint32 } from './specs.ts';
+import { anyId, count, flag, object, registryAuth, shortList, text, uint32 } from './specs.ts';
 
 const nodeId = anyId<'node'>();
 const taskId = anyId<'task'>();
@@ -58,11 +58,6 @@ export const anyDatabaseLog = object<types.DatabaseLog>(
   },
 );
 
-export const anyLogServer = object<types.LogServer>(
-  { taskId, networkId: anyId<'network'>(), address: text },
-  {},
-);
-
 const baseMount = object<types.BaseMount>({ volume: text, target: text }, { subpath: text });
 
 export const anyLogBase = object<types.LogBase>(
@@ -75,4 +70,17 @@ export const anyLogTarget = object<types.LogTarget>({}, { database: text, untilM
 export const anyLogReplay = object<types.LogReplay>(
   { volume: text, chainId: text },
   { isComplete: flag, mayHurry: flag },
+);
+
+export const anyLogServer = object<types.LogServer>(
+  {
+    image: object<types.LogServer['image']>({ image: text }, { registryAuth }),
+    mounts: shortList(baseMount),
+  },
+  {
+    task: object<types.LogServerTask>(
+      { networkId: anyId<'network'>(), networkName: text, address: text },
+      { zone: text, service: text },
+    ),
+  },
 );

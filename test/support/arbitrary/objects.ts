@@ -396,5 +396,5 @@ export const anyAttachment = object<ContainerAttachment>(
     nodeId: anyId<'node'>(),
     names: texts,
   },
-  { requestedAddress: text, address: text },
+  { requestedAddress: text, address: text, serviceId: anyId<'service'>() },
 );

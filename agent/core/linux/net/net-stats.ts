@@ -79,6 +79,11 @@ export function connectionsIn(text: string): ConnectionCounts | undefined {
   return { accepted, refused: Math.max(0, refused), reset: Math.max(0, unread - own) };
 }
 
+/** Returns how many TCP connections were begun in a process's network namespace; undefined if the process has ended. */
+export function readAttempts(pid: number): number | undefined {
+  return tcpCounters(maybeReadText(`/proc/${pid}/net/snmp`, 'latin1') ?? '').get('ActiveOpens');
+}
+
 /** Reads pairs of lines for each protocol: its names, then its values. */
 function tcpCounters(text: string): ReadonlyMap<string, number> {
   const lines = text.split('\n').filter((line) => /^Tcp(Ext)?:/.test(line));

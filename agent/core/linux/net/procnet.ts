@@ -6,6 +6,7 @@ import { rawSocket, SyscallError } from '../sys.ts';
 
 /** ESTABLISHED, SYN_RECV, and CLOSE_WAIT: a client that has closed its half may still wait for the answer. */
 const OPEN_STATES: readonly number[] = [0x01, 0x03, 0x08];
+const SYN_SENT = 0x02;
 const LISTENING = 0x0a;
 
 export interface SocketRow {
@@ -92,6 +93,11 @@ export function bindingOf(address: string): 'all' | 'loopback' | 'one' {
 export function openSockets(pid: Pid, protocol: 'tcp' | 'udp'): SocketRow[] {
   const rows = [protocol, `${protocol}6`].flatMap((file) => socketRows(pid, file));
   return protocol === 'udp' ? rows : rows.filter((row) => row.state === LISTENING);
+}
+
+/** Whether an IPv4 connection in a process's namespace has come about, even if it is closing or closed. */
+export function hasAnsweredSocket(pid: number): boolean {
+  return socketRows(pid, 'tcp').some(({ state }) => state !== SYN_SENT && state !== LISTENING);
 }
 
 /** Whether a process is in the daemon's network namespace; false if it has ended. */

@@ -80,10 +80,15 @@ function rulesOf(
 /** If two containers have one address, as for a moment after its reuse, the node's own counts, and of those the newer. */
 function endsOn({ mesh }: PlanContext, router: RouterContext, { cluster, sandboxes }: Sources): End[] {
   const byAddress = new Map<string, Omit<End, 'addresses'>>();
-  for (const { nodeId, serviceId, networks } of cluster?.endpoints.values() ?? []) {
+  for (const { nodeId, serviceId, networks, countsAs: followed } of cluster?.endpoints.values() ?? []) {
     if (nodeId === mesh?.nodeId) continue;
     const { countsAs, name = serviceId, rules } = cluster?.services.get(serviceId) ?? {};
-    const end = { id: serviceId, service: (countsAs ?? name) || undefined, rules, isLocal: false };
+    const end = {
+      id: serviceId,
+      service: (followed ?? countsAs ?? name) || undefined,
+      rules,
+      isLocal: false,
+    };
     for (const address of addressesOn(router.id, networks)) byAddress.set(address, end);
   }
   for (const { containerId, attachments, reach: { service, rules } = {} } of sandboxes)

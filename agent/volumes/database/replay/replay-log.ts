@@ -1,14 +1,17 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { LogServer } from '#proto/types/volumes/database-log.ts';
 
-/** A copy of a database's files, and the log that continues it. */
-export interface ReplayJob {
-  /** `AssignedVolume.logServer`, which the node of an operation with `replay` gets for the volume `replay.volume`. */
-  readonly server: LogServer;
-  /** The copy: directories of this node, by the names under which the server mounts them. */
+/** The files of a database that does not run. */
+export interface DatabaseCopy {
+  readonly server: Pick<LogServer, 'image' | 'mounts'>;
+  /** Directories of this node, by the names under which the server mounts them. */
   readonly folders: ReadonlyMap<string, string>;
-  /** `LogSetup.dataPath` at the time of the copy. By default, the server's environment names it. */
-  readonly dataPath?: string | undefined;
+  /** `LogSetup.dataPath` at the time of the copy. */
+  readonly dataPath: string;
+}
+
+/** A copy, and the log that continues it. */
+export interface ReplayJob extends DatabaseCopy {
   /** A directory with the segments of one chain, named as by the follower. Nothing may write to it meanwhile. */
   readonly logPath: string;
   /** Commits after this time are left out. */
@@ -17,11 +20,12 @@ export interface ReplayJob {
   readonly checksTail?: boolean;
   /** Awaited after the check, before the first change of the copy. */
   readonly beforeChange?: () => Promise<void>;
+  readonly onProgress?: (progress: { copiedBytes: number; totalBytes: number }) => void;
   readonly signal: AbortSignal;
 }
 
 export interface ReplayResult {
-  /** The time of the last commit that this call has replayed; absent if there was none. */
+  /** The time of the last commit; absent if it is unknown, as when nothing was left to replay. */
   readonly asOfMs?: number;
 }
 
@@ -31,8 +35,11 @@ export interface ReplayResult {
  */
 export type ReplayLog = (job: ReplayJob) => Promise<ReplayResult>;
 
-/** The log has a gap or damage. The copy is unchanged. */
-export class LogDamageError extends ShoalError {
+/** The log cannot continue the copy, which is unchanged. */
+export class BrokenLogError extends ShoalError {}
+
+/** The log has a gap or damage. */
+export class LogDamageError extends BrokenLogError {
   readonly segment: string;
 
   constructor(segment: string, problem: string) {

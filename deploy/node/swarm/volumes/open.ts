@@ -12,6 +12,8 @@ import { Loads } from '#agent/volumes/backup/loads.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import { restoreRunner, withAsides } from '#agent/volumes/backup/restore.ts';
 import { rollForwardRunners } from '#agent/volumes/database/archive/roll-forward.ts';
+import { ChainFolders } from '#agent/volumes/database/follower/chain-folders.ts';
+import { failoverRunners } from '#agent/volumes/database/replay/failover-steps.ts';
 import { engineSources } from '#agent/volumes/database/source/engine-sources.ts';
 import { LogSources } from '#agent/volumes/database/source/log-sources.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
@@ -31,6 +33,7 @@ import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { commandTaskOf } from '#proto/types/volumes/rules.ts';
 import type { Machine } from '../../machine.ts';
+import { openFollowers } from './followers.ts';
 import { withRunning } from './running.ts';
 import { openTransfer } from './transfer.ts';
 
@@ -81,6 +84,10 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     taskOf: (volume) => taskOf(volume, volumes, { engine: machine.engine, disk }),
   };
   const loads: Loads = loadsOf(disk, () => volumes, modules);
+  const onChange = (): void => volumes.announce();
+  const folders = new ChainFolders(machine.engine.modules.volumes.folders);
+  const { followers, driver } = openFollowers({ machine, folders, disk, onChange, clock, log });
+  stack.use(followers);
   const runners: StepRunners = {
     ...backupRunners(backups),
     receive: transfer.move,
@@ -89,20 +96,21 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     'copy-rest': transfer.localCopy,
     pause: leases.confirming(pauses.finish),
     replicate: transfer.standby,
-    'outlast-lease': leases.waitOut,
-    replay: () => Promise.reject(new Error('this node cannot replay a log')),
+    ...failoverRunners({
+      ...{ followers, folders, driver, disk, clock, log, waitOut: leases.waitOut },
+      forgetListings: (name) => disk.forgetStandbyListings(name),
+    }),
     ...restoreRunners({ ...backups, repositories, disk, hostname: opts.hostname }, () => volumes),
     load: loads.run,
   };
   stack.use(offerRepositories(modules));
   stack.use(shareConnections(modules));
-  const onChange = (): void => volumes.announce();
   const sources = stack.use(
     new LogSources({ ...engineSources(machine.engine, disk), disk, onChange, clock, random, log }),
   );
   const volumes: NodeVolumes = stack.use(
     new NodeVolumes({
-      ...{ disk, runners, sources, clock, random, log },
+      ...{ disk, runners, sources, followers, clock, random, log },
       containers: machine.engine.containers,
       send: async (reported, signal) => {
         const report = { volumes: reported.map((each) => reportedVolume.toWire(each)) };

@@ -41,7 +41,7 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
     ...(mark && { mark }),
     ...(standby && { standby }),
     ...(losses && { losses }),
-    ...assignedLogOf(volume, nodeId),
+    ...assignedLogOf(view, volume, nodeId),
     settings: settingLabelsOf(view, volume),
     ...(operation && {
       operation: {

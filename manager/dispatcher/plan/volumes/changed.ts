@@ -1,4 +1,4 @@
-import type { NodeId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster, Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
@@ -25,8 +25,8 @@ export function changedVolumes(events: readonly StoreEvent[], view: StoreView): 
   if (view.volumes.size === 0 && earlier.size === 0) return [];
   return events.flatMap((event) => {
     if (event.table === 'volume') return rowChanges(event, view);
-    if (event.table === 'task') return taskChanges(event, view, earlier);
-    if (event.table === 'service') return imageChanges(event, view);
+    if (event.table === 'task') return [...taskChanges(event, view, earlier), ...serverChanges(event, view)];
+    if (event.table === 'service') return [...imageChanges(event, view), ...serverChanges(event, view)];
     return event.table === 'cluster' ? defaultChanges(event, view) : [];
   });
 }
@@ -77,6 +77,29 @@ function taskChanges(
   return names
     .filter((id) => isBound(view.volumes.get(id)) || isBound(earlier.get(id)))
     .flatMap((id) => nodes.flatMap((nodeId) => (nodeId ? { nodeId, id, isUrgent: false } : [])));
+}
+
+/** Returns the volumes whose database a service serves, each for the node of its follower. */
+export function followedVolumesOf({ volumes }: StoreView, serviceId: ServiceId): ChangedVolume[] {
+  return volumes
+    .byService(serviceId)
+    .flatMap(({ id, log }) =>
+      log?.chain && log.serviceId === serviceId ? { nodeId: log.chain.nodeId, id, isUrgent: true } : [],
+    );
+}
+
+/** Returns the changes of `AssignedVolume.logServer`. */
+function serverChanges(
+  event: RowEvent<'task', Task> | RowEvent<'service', Service>,
+  view: StoreView,
+): ChangedVolume[] {
+  if (event.table === 'service')
+    return event.row?.specVersion === event.previous?.specVersion
+      ? []
+      : followedVolumesOf(view, event.id as ServiceId);
+  const { row, previous } = event;
+  const isSame = row?.status.state === previous?.status.state && row?.desired === previous?.desired;
+  return isSame ? [] : followedVolumesOf(view, ((row ?? previous) as Task).serviceId);
 }
 
 function imageChanges({ row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedVolume[] {

@@ -12,7 +12,7 @@ function callBy(nodeId: string): CallInfo {
 }
 
 function request(network: string, address = ''): AttachRequest {
-  return { network, containerId: 'c1', names: ['shell'], address };
+  return { network, containerId: 'c1', names: ['shell'], address, followedVolume: '' };
 }
 
 function network(name: string, attachable: boolean): Change {

@@ -16,10 +16,9 @@ export interface RetentionFacts {
 }
 
 export type Retention =
-  | { readonly kind: 'keep'; readonly from: string | undefined }
-  | { readonly kind: 'remove' }
-  /** The standby copy needs more log than the disk can spare, so the chain has to end. */
-  | { readonly kind: 'overflow' };
+  /** `isFull`: the standby copy needs more log than the disk can spare, so the follower pauses until there is a newer copy. */
+  | { readonly kind: 'keep'; readonly from: string | undefined; readonly isFull: boolean }
+  | { readonly kind: 'remove' };
 
 /** Beyond this, the archive gets a gap. pgBackRest prefers that to a full disk, too (`archive-push-queue-max`). */
 export const ARCHIVE_BACKLOG_BYTES_MAX = 4 * 2 ** 30;
@@ -31,14 +30,14 @@ export function retentionOf(facts: RetentionFacts): Retention {
   const backlogBytesMax = Math.min(bytesMax, ARCHIVE_BACKLOG_BYTES_MAX);
   const forArchive =
     archiveNeedsFrom === undefined ? undefined : newestWithin(segments, archiveNeedsFrom, backlogBytesMax);
-  if (hasEnded) return forArchive === undefined ? { kind: 'remove' } : { kind: 'keep', from: forArchive };
-  if (copyNeedsFrom !== undefined && bytesFrom(segments, copyNeedsFrom) > bytesMax)
-    return { kind: 'overflow' };
+  if (hasEnded)
+    return forArchive === undefined ? { kind: 'remove' } : { kind: 'keep', from: forArchive, isFull: false };
+  const isFull = copyNeedsFrom !== undefined && bytesFrom(segments, copyNeedsFrom) > bytesMax;
   const forCopy = segments.find(({ name }) => copyNeedsFrom !== undefined && name >= copyNeedsFrom);
   // The follower continues after its newest complete segment.
   const forFollower = segments.findLast(({ isPartial }) => !isPartial) ?? segments[0];
   const needs = [forArchive, forCopy?.name, forFollower?.name].filter((name) => name !== undefined);
-  return { kind: 'keep', from: needs.sort()[0] };
+  return { kind: 'keep', from: needs.sort()[0], isFull };
 }
 
 function bytesFrom(segments: readonly Segment[], first: string): number {
