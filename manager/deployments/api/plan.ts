@@ -1,8 +1,10 @@
 import type { ObjectPlan } from '#proto/api/plans.ts';
+import type { DriftView } from '#proto/api/releases.ts';
 import type { StackDanger, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { asNote, asWarning, Findings } from '#proto/text/deployment-problems.ts';
+import { driftText } from '#proto/text/drift.ts';
 import { noticeFields } from '#proto/text/plans/notices.ts';
 import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
@@ -33,11 +35,12 @@ import { watchInterruptions } from '../forecast/interruptions.ts';
 import { promiseWarnings } from '../forecast/promises.ts';
 import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
+import { driftEndedBy } from '../history/drift.ts';
+import { fieldChanges, stackHider } from '../history/fields.ts';
 import { stepsLeftRunning } from '../plan/running-steps.ts';
 import { awaitedSteps } from '../plan/spared.ts';
 import { dangersOf } from './dangers.ts';
 import { backupsOf, dataNotices, fileWriteNotes } from './data-plan.ts';
-import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { clashWarnings } from './name-clashes.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
@@ -65,9 +68,10 @@ export async function planStack(
   const { writes, removed, down, objects } = outline;
   const unfinished = before.deployments.unfinishedOf(stack);
   const unwritten = fileWriteNotes(before, prepared);
-  const isIdle = [writes, removed, down, objects, unfinished, unwritten, problems].every(
-    ({ length }) => length === 0,
-  );
+  const work = [writes, removed, down, objects, unfinished, unwritten, problems];
+  const isAsWanted = work.every(({ length }) => length === 0);
+  const adopted = isAsWanted ? driftEndedBy(before, prepared).map(adoptionNote) : [];
+  const isIdle = isAsWanted && adopted.length === 0;
   const Fields = fieldsOf(copy, prepared, outline);
   const effects = await taskEffects(copy, prepared, outline, signal);
   const broken =
@@ -104,13 +108,17 @@ export async function planStack(
       ...followerNotes(outline),
       ...(effects.Problems.length > 0 ? [] : roomWarningsOf(copy.view(), outline.deployment)).map(asWarning),
       ...[...warningsOf(before, outline, nowMs), ...clashWarnings(before, outline), ...broken].map(asWarning),
-      ...[...unwritten, ...(isIdle ? [] : waitNotes(before, outline, nowMs))].map(asNote),
+      ...[...unwritten, ...adopted, ...(isIdle ? [] : waitNotes(before, outline, nowMs))].map(asNote),
     ]),
     ...stoppedFieldOf(before, outline.deployment),
     PlannedOn: stackVersionOf(before, stack),
     Unchanged: isIdle,
     ...expiryOf(prepared),
   };
+}
+
+function adoptionNote(drift: DriftView): string {
+  return `${driftText(drift)}. The files now agree, and the deployment only records that`;
 }
 
 /** Returns the dangers that follow from the specs, without a forecast. */

@@ -3,6 +3,7 @@ import { allDriftOf } from '#manager/deployments/history/drift.ts';
 import type { ReleaseView } from '#proto/api/releases.ts';
 import type { DeploymentRequest } from '#proto/api/stacks.ts';
 import { driftText } from '#proto/text/drift.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { file, publishing, StackLab, secretReference, service } from './stack-lab.ts';
 
 const COMPOSE = { 'shoal.lifecycle': 'compose' };
@@ -91,6 +92,39 @@ test('drift: names the settings that differ now, until a deployment has the serv
   await lab.deploy({ ...shop('2'), Services: shop('2').Services.slice(1), KeepOthers: true });
   t.deepEqual(drift(lab), expected);
   await lab.deploy(files);
+  t.deepEqual(drift(lab), []);
+});
+
+test('drift: ends with a deployment of files that have the same change, which replaces no task', async (t) => {
+  await using lab = await labWith(shop('1'));
+  await update(lab, labelled({ team: 'sales' }));
+  const [files, versions] = [
+    shop('1', { team: 'sales' }),
+    [...lab.view.services.all()].map(({ specVersion }) => specVersion),
+  ];
+  t.like(await lab.plan(files), { Unchanged: false, Services: [], Jobs: [] });
+  t.is(await lab.deploy(files), 3);
+  t.deepEqual(drift(lab), []);
+  t.deepEqual(
+    [...lab.view.services.all()].map(({ specVersion }) => specVersion),
+    versions,
+  );
+  t.true((await lab.plan(files)).Unchanged);
+});
+
+test('drift: names added and removed services, but none that a deployment has kept or removed', async (t) => {
+  await using lab = await labWith(shop('1'));
+  await send(lab, 'POST', '/services/create', service('extra', { Labels: { [STACK_LABEL]: 'shop' } }));
+  await send(lab, 'DELETE', '/services/shop_worker');
+  t.deepEqual(drift(lab), [
+    'shop_extra was added by hand since deployment 1',
+    'shop_worker was removed by hand since deployment 1',
+  ]);
+  await lab.deploy({
+    ...shop('1'),
+    Services: shop('1').Services.slice(0, 1),
+    Inactive: ['shop_extra', 'shop_migrate'],
+  });
   t.deepEqual(drift(lab), []);
 });
 

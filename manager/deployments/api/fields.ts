@@ -1,1 +1,0 @@
-export { fieldChanges, stackHider } from '../history/fields.ts';
