@@ -10,16 +10,18 @@ const DISK_SIZE = '400M';
 export class Disk implements AsyncDisposable {
   readonly #file: string;
   readonly #target: string;
+  readonly #size: string;
   #hasPower = true;
 
-  private constructor(file: string, target: string) {
+  private constructor(file: string, target: string, size: string) {
+    this.#size = size;
     this.#file = file;
     this.#target = target;
   }
 
   /** Creates the file system in `file` and mounts it at `target`. */
-  static async create(file: string, target: string): Promise<Disk> {
-    const disk = new Disk(file, target);
+  static async create(file: string, target: string, size = DISK_SIZE): Promise<Disk> {
+    const disk = new Disk(file, target, size);
     await disk.format();
     return disk;
   }
@@ -27,7 +29,7 @@ export class Disk implements AsyncDisposable {
   /** Mounts a new, empty file system. The disk must not be mounted. */
   async format(): Promise<void> {
     rmSync(this.#file, { force: true });
-    await runCommand(['mkfs.ext4', '-q', '-m0', this.#file, DISK_SIZE]);
+    await runCommand(['mkfs.ext4', '-q', '-m0', this.#file, this.#size]);
     await this.#mount();
     assert.deepEqual(readdirSync(this.#target), [], `the new disk at ${this.#target} is not empty`);
   }

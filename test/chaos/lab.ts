@@ -26,8 +26,13 @@ export interface Lab extends AsyncDisposable {
   saveLogs(): string;
 }
 
+export interface LabOpts extends E2eOpts {
+  /** Such as `2G`. Only what a node writes takes memory. */
+  readonly diskSize?: string;
+}
+
 export async function openLab(
-  opts: E2eOpts = { managers: MANAGERS.length, workers: WORKERS.length },
+  opts: LabOpts = { managers: MANAGERS.length, workers: WORKERS.length },
   // Unique among the processes of this machine, and short enough for names of devices.
   name = uniqueName('x'),
 ): Promise<Lab> {
@@ -37,7 +42,7 @@ export async function openLab(
   stack.defer(() => removeLocalCluster(name));
   let disks = new Map<string, Disk>();
   const prepare = async (planned: readonly LocalNode[]): Promise<void> => {
-    disks = await createDisks(planned, join(folder, 'disks'), stack);
+    disks = await createDisks(planned, { folder: join(folder, 'disks'), size: opts.diskSize }, stack);
   };
   const local = await startLocalCluster({ name, ...opts, prepare });
   const { lan, nodes } = local;
@@ -62,7 +67,7 @@ export async function openLab(
 /** The disks are in memory, so that clusters of several runs do not wait for one real disk. */
 async function createDisks(
   nodes: readonly LocalNode[],
-  folder: string,
+  { folder, size }: { readonly folder: string; readonly size: string | undefined },
   stack: AsyncDisposableStack,
 ): Promise<Map<string, Disk>> {
   mkdirSync(folder);
@@ -70,7 +75,7 @@ async function createDisks(
   stack.defer(async () => void (await runCommand(['umount', '--lazy', folder])));
   const disks = new Map<string, Disk>();
   for (const { name, dataRoot } of nodes)
-    disks.set(name, stack.use(await Disk.create(join(folder, name), dataRoot)));
+    disks.set(name, stack.use(await Disk.create(join(folder, name), dataRoot, size)));
   return disks;
 }
 

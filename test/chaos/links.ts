@@ -31,6 +31,17 @@ export async function dropArriving(node: LocalNode, match: string): Promise<Asyn
   return { [Symbol.asyncDispose]: async () => void (await inNode(node, [NFT, 'delete table ip faults'])) };
 }
 
+/** Drops all packets between the node and the other nodes, until disposed of. Clients on this machine still reach it. */
+export async function cutOff(node: LocalNode): Promise<AsyncDisposable> {
+  const others = `${node.address.replace(/\d+$/, '1')}-${node.address.replace(/\d+$/, '253')}`;
+  const chains = [
+    `chain in { type filter hook prerouting priority -500; iifname eth0 ip saddr ${others} drop; }`,
+    `chain out { type filter hook postrouting priority 500; oifname eth0 ip daddr ${others} drop; }`,
+  ];
+  await inNode(node, [NFT, `table ip cut { ${chains.join('; ')}; }`]);
+  return { [Symbol.asyncDispose]: async () => void (await inNode(node, [NFT, 'delete table ip cut'])) };
+}
+
 /**
  * Delays both directions of the node's link until disposed of. The packets pass wirefilter between two TAP devices,
  * because not every kernel has netem.

@@ -7,7 +7,7 @@ import { troublesOf } from '#test/support/e2e/troubles.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { AlertWatch } from './alerts.ts';
 import { FAULTS, type FaultKind } from './faults.ts';
-import { planOf } from './histories/plan.ts';
+import { POSTGRES_EVERY, planOf } from './histories/plan.ts';
 import { type HistoryOpts, runHistories } from './histories/run.ts';
 import { type Lab, openLab } from './lab.ts';
 import { type Round, roundsOf } from './plan.ts';
@@ -16,6 +16,7 @@ import { ChaosRun } from './run.ts';
 interface Args extends HistoryOpts {
   readonly histories?: number;
   readonly seeds?: readonly number[];
+  readonly postgres?: true;
   readonly plans?: true;
   readonly seed: number;
   readonly minutes: number;
@@ -49,6 +50,7 @@ function readArgs(): Args {
         .argParser((text, earlier: number[] = []) => [...earlier, wholeNumber(text)])
         .conflicts(OF_ROUNDS),
     )
+    .option('--postgres', 'fresh seeds draw only PostgreSQL with the label shoal.volume.database')
     .option('--at-once <count>', 'so many clusters run at a time', wholeNumber, 4)
     .option('--checkout <folder>', 'test this installed checkout', join(import.meta.dirname, '../..'))
     .option('--plans', 'only print the projects and actions')
@@ -116,7 +118,9 @@ const args = readArgs();
 const interrupt = new AbortController();
 // The round ends first, because it removes its fault.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort());
-const seeds = args.seeds ?? Array.from({ length: args.histories ?? 0 }, () => randomInt(1, 1e9));
+const freshSeed = (): number =>
+  args.postgres ? POSTGRES_EVERY * randomInt(1, 1e9 / POSTGRES_EVERY) : randomInt(1, 1e9);
+const seeds = args.seeds ?? Array.from({ length: args.histories ?? 0 }, freshSeed);
 if (seeds.length === 0) await runFaults(args, interrupt.signal);
 else if (args.plans) for (const seed of seeds) console.log(JSON.stringify({ seed, ...planOf(seed) }));
 else if (!(await runHistories(seeds, args, interrupt.signal))) process.exitCode = 1;

@@ -115,6 +115,15 @@ export class Server<D extends Disk | undefined = Disk> {
     await this.start();
   }
 
+  /** Returns the node's processes with this name, also those in containers. */
+  processesNamed(name: string): number[] {
+    return this.#isOn ? this.#processes().filter((pid) => nameOf(pid) === name) : [];
+  }
+
+  signal(name: string, signal: NodeJS.Signals): void {
+    signalAll(this.processesNamed(name), signal);
+  }
+
   /** Returns the processes in the node's network namespace, and their descendants in containers. */
   #processes(): number[] {
     const pids = processesInNetwork(`/run/netns/${namespaceOf(this.node.cluster, this.node.name)}`);
@@ -136,6 +145,14 @@ function childrenOf(pid: number, thread: string): number[] {
     return numbersIn(readFileSync(`/proc/${pid}/task/${thread}/children`, 'latin1'));
   } catch {
     return [];
+  }
+}
+
+function nameOf(pid: number): string | undefined {
+  try {
+    return readFileSync(`/proc/${pid}/comm`, 'latin1').trim();
+  } catch {
+    return undefined;
   }
 }
 

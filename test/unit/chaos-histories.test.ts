@@ -141,6 +141,6 @@ test('history model: the schema is that of the code', (t) => {
 test('history plans: a seed repeats its plan, all actions occur, and restores have a backup', (t) => {
   t.deepEqual(planOf(7), planOf(7));
   const plans = Array.from({ length: 60 }, (_, seed) => planOf(seed).actions.map(({ kind }) => kind));
-  t.is(new Set(plans.flat()).size, 16);
+  t.is(new Set(plans.flat()).size, 17);
   for (const kinds of plans) t.notRegex(kinds.join().replace(/backup.*/, ''), /restore|drill|dead-disk/);
 });

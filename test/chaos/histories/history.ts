@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { VolumeView } from '#proto/api/volumes.ts';
+import { installPostgresImage } from '#test/support/databases/postgres-images.ts';
 import type { Lab } from '../lab.ts';
 import { Client, type Reading } from './client.ts';
 import {
@@ -56,7 +57,8 @@ export class History implements AsyncDisposable {
   async begin(): Promise<void> {
     const { operator, project, lab } = this;
     const labels = Object.entries(swarmLabelsOf(project)).map((label) => `--label-add ${label.join('=')}`);
-    await operator.run(
+    if (project.isPostgres) this.files.image = await installPostgresImage(lab.cluster);
+    else await operator.run(
       `docker build -q -t database:1 ${writeImageContext(join(lab.cluster.folder, 'image'), project)}`,
     );
     await operator.run(`shoal swarm update ${labels.join(' ')}`);
@@ -76,6 +78,24 @@ export class History implements AsyncDisposable {
     const volume = (await this.operator.volumes()).find(({ Name }) => Name.startsWith(this.files.volume));
     if (volume === undefined) throw new Error(`no service uses a volume ${this.files.volume}`);
     return volume;
+  }
+
+  async untilNoLoss(): Promise<void> {
+    await this.operator.until('the volume says "no loss"', () => this.saysNoLoss());
+  }
+
+  async saysNoLoss(): Promise<boolean> {
+    return (await this.volume()).Standby?.NoLoss === true;
+  }
+
+  /** Returns whether the application confirms writes again. PostgreSQL need not, if "no loss" has ended before its node did. */
+  isServedAsPromised(sinceMs: number): Promise<boolean> {
+    return this.operator.sees(async () => {
+      if (this.client.servedMs > sinceMs) return true;
+      if (!this.project.isPostgres) return false;
+      const { State, Standby } = await this.volume();
+      return State === 'node down' && !Standby?.NoLoss;
+    });
   }
 
   /** Returns the volumes to which the database writes. `web` has the image's volume too, and writes nothing to it. */

@@ -8,6 +8,7 @@ const RULES = {
   snapshot:
     'older data continues only after a decision or with a reported loss, and then from the newest copy',
   reachable: 'a database stays reachable while only a daemon hangs',
+  'no-loss': 'while "no loss" is shown, a failover is possible, and keeps every confirmed write',
   drill: "a drill's data never passes for production's",
 } as const;
 type Rule = keyof typeof RULES;

@@ -141,8 +141,8 @@ class Absence {
   }
 
   async #requireService(): Promise<void> {
-    const [{ operator, client }, { kind, node }, sinceMs] = [this.#history, this.#scene, Date.now()];
-    if (!(await operator.sees(() => client.servedMs > sinceMs)))
+    const { kind, node } = this.#scene;
+    if (!(await this.#history.isServedAsPromised(Date.now())))
       throw new Violation('promise', `the application stays silent after the ${kind} of ${node}`);
   }
 
@@ -206,10 +206,12 @@ class Absence {
       this.#scene,
     ];
     if (!this.#isAutomatic && this.#givenUp === undefined) return [];
+    // PostgreSQL fails over by itself only without loss.
+    if (project.isPostgres && (this.#givenUp === undefined || this.#givenUp.Standby?.NoLoss)) return [];
     const since = (fromMs: number) => model.momentOf({ fromMs, untilMs: this.#goneMs });
     const shownMs = Date.parse((this.#givenUp ?? volume).Standby?.At ?? '') || 0;
     const isRestored = this.#givenUp ? this.#givenUp.Recovery === 'restore' : project.policy === 'restore';
-    const dueMs = beganMs - COPY_AGE_MS_MAX;
+    const dueMs = project.isPostgres ? 0 : beganMs - COPY_AGE_MS_MAX;
     const copy = isRestored ? backup : since(Math.max(shownMs, isCalm && dueMs > wholeSinceMs ? dueMs : 0));
     const rule = isRestored ? 'moment' : 'promise';
     return [copy ?? [], since(Infinity)].flat().map((to) => ({ ...span, to, rule }));

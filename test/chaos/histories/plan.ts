@@ -1,10 +1,15 @@
 import { randomInt, seededRandom } from '#proto/base/random.ts';
+import { type ClaimFaults, drawPostgresPlan } from './postgres-plan.ts';
 
+/** The multiples of this number are the seeds of PostgreSQL's histories. */
+export const POSTGRES_EVERY = 4;
 const ACTIONS = 8;
 /** An action that takes a server away may take over a minute. */
 const SLOW_ACTIONS_MAX = 2;
 
 export interface Project {
+  /** The database is PostgreSQL, with the label `shoal.volume.database`. */
+  readonly isPostgres?: true;
   readonly data: 'named' | 'folder';
   /** A further volume of the database's task. `unused` is a VOLUME of the image that stays empty. */
   readonly second: 'none' | 'named' | 'image' | 'unused' | 'uploads';
@@ -37,6 +42,8 @@ export interface Snapshot {
   readonly server: Role;
   /** If Shoal waits for a decision, the operator does what `next:` says, or brings the newest disk back. */
   readonly way: 'next' | 'newest-disk';
+  /** No copy or backup follows the snapshot, so only a database's log has later writes. */
+  readonly isRecent?: boolean;
 }
 
 /** All servers lose power, and boot in this order. */
@@ -79,6 +86,7 @@ export type Action =
   | Drill
   | Deployment
   | Restore
+  | ClaimFaults
   | { readonly kind: 'backup' | 'drain' | 'next' | 'disaster' };
 
 export interface Plan {
@@ -86,12 +94,13 @@ export interface Plan {
   readonly actions: readonly Action[];
 }
 
-type Draw = <const T>(...values: readonly T[]) => T;
+export type Draw = <const T>(...values: readonly T[]) => T;
 
 /** Returns the same project and actions for the same seed. */
 export function planOf(seed: number): Plan {
   const random = seededRandom(seed);
   const draw: Draw = (...values) => values[randomInt(random, values.length)] as (typeof values)[number];
+  if (seed % POSTGRES_EVERY === 0) return drawPostgresPlan(draw, (project) => drawForPostgres(draw, project));
   const project = drawProject(draw);
   const last: Action[] = randomInt(random, 6) === 0 ? [drawDrill(draw), { kind: 'disaster' }] : [];
   const actions: Action[] = project.policy === 'restore' || last.length > 0 ? [{ kind: 'backup' }] : [];
@@ -126,6 +135,17 @@ function drawProject(draw: Draw): Project {
     hasMigration: draw(true, false, false),
     mayUseManager: draw(true, false, false),
   };
+}
+
+function drawForPostgres(draw: Draw, project: Project): Action[] {
+  return [
+    ...[drawOutage(draw), drawOutage(draw), drawColdStart(draw), drawRemoval(draw, project)],
+    { ...drawSnapshot(draw), isRecent: false },
+    { ...drawSnapshot(draw), isRecent: true },
+    { ...drawSnapshot(draw), server: 'data', isRecent: true },
+    { kind: 'restore', form: draw('stack', 'volume', 'undone', 'removed') },
+    draw<Action>({ kind: 'drain' }, { kind: 'deploy', change: 'version' }),
+  ];
 }
 
 function isSlow(action: Action): boolean {

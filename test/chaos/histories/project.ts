@@ -1,7 +1,8 @@
-import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { runCommand } from '#deploy/local/lan.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
+import type { PostgresImage } from '#test/support/databases/postgres-images.ts';
 import type { Rows } from './model.ts';
 import type { Deployment, Project } from './plan.ts';
 
@@ -58,6 +59,8 @@ export class ProjectFolder {
   version = 1;
   /** The name of the database's volume; for a folder, the beginning of that name. */
   volume = 'shop_data';
+  /** Present if the project's database is PostgreSQL. */
+  image: PostgresImage | undefined;
   readonly #project: Project;
 
   constructor(path: string, project: Project) {
@@ -69,7 +72,8 @@ export class ProjectFolder {
   async change(change: Deployment['change']): Promise<void> {
     if (change === 'version') this.version++;
     if (change === 'checkout') rmSync(this.path, { recursive: true });
-    this.#write('compose.yaml', JSON.stringify(this.#compose()));
+    this.#write('compose.yaml', JSON.stringify(this.image ? this.#composeOf(this.image) : this.#compose()));
+    if (this.image) this.#write('postgres.sh', readFileSync(join(import.meta.dirname, 'postgres.sh'), 'utf8'));
     this.#write('init/rows.sh', 'echo 0\n');
     for (const folder of ['data', 'uploads']) this.#write(`${folder}/.gitkeep`, '');
     if (change !== 'checkout' && change !== 'gitignore') return;
@@ -99,6 +103,22 @@ export class ProjectFolder {
       ...(second === 'named' && { second: { labels: secondLabels } }),
     };
     return { name: 'shop', services: { db, ...(hasMigration && migrationTo(this.version)) }, volumes };
+  }
+
+  /** The standby copy is not renewed within a history, so all depends on the log. */
+  #composeOf({ name, volumePath }: PostgresImage): object {
+    const labels = {
+      ...POLICIES[this.#project.policy],
+      'shoal.volume.standby': '1h',
+      'shoal.volume.database': 'postgres',
+    };
+    const db = {
+      ...{ image: name, init: true, command: 'sh /postgres.sh start', ports: [`${PORT}:${PORT}`] },
+      environment: { POSTGRES_PASSWORD: 'secret', POSTGRES_INITDB_ARGS: '--wal-segsize=1', VERSION: this.version },
+      deploy: { ...UPDATE, placement: { constraints: ['node.hostname!=m1'] } },
+      volumes: [`data:${volumePath}`, './postgres.sh:/postgres.sh:ro'],
+    };
+    return { name: 'shop', services: { db }, volumes: { data: { name: this.volume, labels } } };
   }
 
   #write(name: string, text: string): void {

@@ -58,7 +58,8 @@ async function failOverUnused(history: History, node: string, volumes: readonly 
   history.wholeSinceMs = Date.now();
 }
 
-export async function returnFromSnapshot(history: History, { server: role, way }: Snapshot): Promise<void> {
+export async function returnFromSnapshot(history: History, snapshot: Snapshot): Promise<void> {
+  const { server: role, way } = snapshot;
   const { lab, operator, client, project, note } = history;
   const volume = await history.volume();
   // Nothing is left that could tell of a snapshot of the only manager with the only copy.
@@ -66,9 +67,9 @@ export async function returnFromSnapshot(history: History, { server: role, way }
   const node = nodeOf(isBlind ? 'other' : role, volume);
   note(`${node}: snapshot; data on ${volume.Node}`);
   await lab.server(node).disk.takeSnapshot();
-  const newestOf = await copyAgain(history);
+  const newestOf = await copyAgain(history, snapshot);
   const beganMs = Date.now();
-  const goneMs = await bootOtherDisk(history, node);
+  const { goneMs, wasComplete } = await bootOtherDisk(history, node);
   const isAsked = await waitsForDecision(history, goneMs);
   const servedMs = client.servedMs > goneMs ? Date.now() : undefined;
   const isDecided = isAsked && way === 'next';
@@ -77,7 +78,7 @@ export async function returnFromSnapshot(history: History, { server: role, way }
   await operator.untilWhole();
   const span = { fromMs: beganMs, untilMs: servedMs ?? Date.now() };
   await history.written();
-  const mayGoBack = node === volume.Node && (isDecided || continuesByItself(project));
+  const mayGoBack = node === volume.Node && (project.isPostgres ? !wasComplete : isDecided || continuesByItself(project));
   const moments = mayGoBack
     ? [newestOf(goneMs), history.model.momentOf({ fromMs: Infinity, untilMs: goneMs })]
     : [];
@@ -87,8 +88,13 @@ export async function returnFromSnapshot(history: History, { server: role, way }
 }
 
 /** Has a standby copy or a backup made that is newer than the snapshot. Returns its moment, by the time of the last write. */
-async function copyAgain(history: History): Promise<(untilMs: number) => Moment> {
+async function copyAgain(history: History, { isRecent }: Snapshot): Promise<(untilMs: number) => Moment> {
   await history.written();
+  if (history.project.isPostgres) {
+    if (!isRecent) await backUp(history);
+    await history.untilNoLoss();
+    return (untilMs) => history.model.momentOf({ fromMs: 0, untilMs });
+  }
   if (!hasStandby(history.project)) {
     await backUp(history);
     return () => lastBackupOf(history);
@@ -99,16 +105,18 @@ async function copyAgain(history: History): Promise<(untilMs: number) => Moment>
   return (untilMs) => history.model.momentOf({ fromMs, untilMs });
 }
 
-/** Returns when the server was off. */
-async function bootOtherDisk({ lab, operator, note }: History, node: string): Promise<number> {
+/** Returns when the server was off, and whether "no loss" was shown then. */
+async function bootOtherDisk(history: History, node: string): Promise<{ goneMs: number; wasComplete: boolean }> {
+  const { lab, operator, note } = history;
   const server = lab.server(node);
   await server.powerOff();
   const goneMs = Date.now();
+  const wasComplete = node !== operator.manager && (await history.saysNoLoss());
   note(`${node} boots from its other disk`);
   server.disk.swapWithSnapshot();
   await server.powerOn();
   await operator.untilManaged();
-  return goneMs;
+  return { goneMs, wasComplete };
 }
 
 /** Returns false once a whole cluster serves the application. */

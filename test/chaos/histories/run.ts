@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { messageOf } from '#proto/base/errors.ts';
 import { openLab } from '../lab.ts';
 import { backUp, disaster, drill, restore, SPARE } from './backups.ts';
+import { runClaimFaults } from './claim-faults.ts';
 import { History } from './history.ts';
 import { Violation } from './model.ts';
 import { runOutage } from './outages.ts';
@@ -68,6 +69,7 @@ async function runHistory(
   await using lab = await openLab({
     managers: 1,
     workers: hasSpare ? 3 : 2,
+    ...(project.isPostgres && { diskSize: '1G' }),
     program: join(checkout, 'deploy/bin/shoald'),
   });
   await using history = new History({ project, checkout }, { lab, note, interrupt });
@@ -79,6 +81,7 @@ async function runHistory(
     await history.begin();
     await history.written();
     for (const action of actions) {
+      if (project.isPostgres) await history.untilNoLoss();
       note(`action ${JSON.stringify(action)}`);
       await act(history, action);
       await history.written();
@@ -93,6 +96,7 @@ async function runHistory(
 
 async function act(history: History, action: Action): Promise<void> {
   if ('target' in action) return runOutage(history, action);
+  if (action.kind === 'claim-faults') return runClaimFaults(history, action);
   if (action.kind === 'deploy') return history.deploy(action.change);
   if (action.kind === 'restore') return restore(history, action);
   if (action.kind === 'snapshot') return returnFromSnapshot(history, action);

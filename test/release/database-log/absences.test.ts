@@ -1,0 +1,163 @@
+import { chmodSync, mkdtempDisposableSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { runCommand } from '#deploy/local/lan.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
+import { POSTGRES_BIN } from '#test/support/databases/databases.ts';
+import { LoggedPostgres, NO_LOSS_LABELS, queryAt, VOLUME } from '#test/support/databases/logged-postgres.ts';
+import { installPostgresImage } from '#test/support/databases/postgres-images.ts';
+import { RowWriters } from '#test/support/databases/row-writers.ts';
+import { volumeOf } from '#test/support/databases/standby-copies.ts';
+import { eventually, waitFor } from '#test/support/wait-for.ts';
+import { type Lab, openLab } from '../../chaos/lab.ts';
+
+/* One database goes through all tests, while two clients write to it. */
+
+const SETTINGS = ['max_wal_size=32MB', 'min_wal_size=32MB'];
+const SEGMENT_BYTES = 16 * 2 ** 20;
+const LEFT_SEGMENTS = 24;
+const ADDITIONS = `SELECT slot_name FROM pg_replication_slots
+  UNION ALL SELECT rolname FROM pg_roles WHERE rolname ~ 'shoal'
+  UNION ALL SELECT name FROM pg_file_settings WHERE sourcefile ~ 'shoal'
+  UNION ALL SELECT setting FROM pg_settings WHERE setting ~ 'shoal'`;
+
+const stack = new AsyncDisposableStack();
+let lab: Lab;
+let database: LoggedPostgres;
+let writers: RowWriters;
+
+function dataPathOn(node: string): string {
+  return join(lab.cluster.node(node).dataRoot, 'volumes', VOLUME, '_data');
+}
+
+test.before(async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  lab = stack.use(await openLab({ managers: 1, workers: 2, diskSize: '2G' }));
+  database = new LoggedPostgres(lab.cluster, await installPostgresImage(lab.cluster));
+  await database.deploy(NO_LOSS_LABELS, SETTINGS);
+  writers = stack.use(new RowWriters(database.url, { clients: 2, pauseMs: 100 }));
+});
+
+test.serial.afterEach.always(async (t) => {
+  if (!t.passed) t.log(`the daemons' logs are in ${lab.saveLogs()}`);
+  t.deepEqual(await database.lostRows(writers), [], 'no confirmed row is lost');
+});
+
+test.after.always(() => stack.disposeAsync());
+
+for (const role of ['follower', 'data'] as const)
+  test.serial(`commits go on while the ${role}'s daemon is stopped`, async (t) => {
+    t.timeout(10 * MINUTE_MS);
+    const server = lab.server((await database.untilNoLoss())[role]);
+    const sinceMs = Date.now();
+    await server.stop('SIGTERM');
+    await writers.commitAfter();
+    await server.start();
+    await database.untilNoLoss();
+    await writers.commitAfter();
+    t.log(`longest commit: ${writers.longestCommitMs(sinceMs)} ms`);
+    t.pass();
+  });
+
+test.serial("commits are released before the follower's node shuts down", async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  const server = lab.server((await database.untilNoLoss()).follower);
+  const sinceMs = Date.now();
+  await server.shutDown();
+  t.deepEqual(await queryAt(database.url, 'SHOW synchronous_standby_names'), ['']);
+  t.false(await database.saysNoLoss());
+  await writers.commitAfter();
+  await server.powerOn();
+  await database.untilNoLoss();
+  t.log(`longest commit: ${writers.longestCommitMs(sinceMs)} ms`);
+});
+
+test.serial('after a move, the former node follows', async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  const { data, follower } = await database.untilNoLoss();
+  const sinceMs = Date.now();
+  await database.shoal('volume', 'move', VOLUME, follower);
+  t.deepEqual(await database.untilNoLoss(), { data: follower, follower: data });
+  await writers.commitAfter();
+  t.log(`longest commit: ${writers.longestCommitMs(sinceMs)} ms`);
+});
+
+test.serial("the volume's files start and commit outside Shoal", async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  const { data } = await database.untilNoLoss();
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'outside-'));
+  const copy = join(folder.path, 'data');
+  const container = await lab.cluster.docker(data, 'ps', '-q', '-f', 'name=shop_db');
+  await lab.cluster.docker(data, 'pause', container);
+  const confirmed = writers.commits.length;
+  await runCommand(['cp', '-a', dataPathOn(data), copy]).finally(() =>
+    lab.cluster.docker(data, 'unpause', container),
+  );
+  rmSync(join(copy, 'postmaster.pid'));
+  chmodSync(folder.path, 0o777);
+  await runCommand(['chown', '-R', 'postgres:', copy]);
+  const control = (...args: string[]): Promise<string> =>
+    runCommand([
+      ...['setpriv', '--reuid=postgres', '--regid=postgres', '--clear-groups', join(POSTGRES_BIN, 'pg_ctl')],
+      ...['-w', '-t', '180', '-D', copy, '-l', join(folder.path, 'log'), ...args],
+    ]);
+  await control('-o', `-h '' -k ${folder.path}`, 'start');
+  await using _server = { [Symbol.asyncDispose]: async () => void (await control('-m', 'immediate', 'stop')) };
+  const [count] = await queryAt(
+    `host=${folder.path} user=postgres`,
+    'INSERT INTO rows (number) VALUES (-1)',
+    'SELECT count(*) FROM rows',
+  );
+  t.true(Number(count) > confirmed);
+});
+
+test.serial('a preview starts and commits, without a follower', async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  await database.shoal('project', 'update', 'default', '--preview-domain', 'preview.test');
+  await database.shoal('deploy', '--yes', '--preview', 'trial');
+  const psql = ['psql', '-h', '127.0.0.1', '-U', 'postgres', '-qAt', '-c', 'CREATE TABLE t ()', '-c', ADDITIONS];
+  await eventually(t, () => database.shoal('exec', '--preview', 'trial', 'db', ...psql), '');
+  await database.shoal('stack', 'rm', '--preview', 'trial');
+});
+
+test.serial("without the follower's node, commits go on unprotected, and the disk does not fill", async (t) => {
+  t.timeout(15 * MINUTE_MS);
+  const { data, follower } = await database.untilNoLoss();
+  const sinceMs = Date.now();
+  await lab.server(follower).powerOff();
+  await writers.commitAfter();
+  t.false(await database.saysNoLoss());
+  t.log(`longest commit: ${writers.longestCommitMs(sinceMs)} ms`);
+
+  const { bavail, bsize } = statfsSync(dataPathOn(data));
+  const filler = join(lab.cluster.node(data).dataRoot, 'filler');
+  await runCommand(['fallocate', '-l', String(bavail * bsize - LEFT_SEGMENTS * SEGMENT_BYTES), filler]);
+  const segment = ['INSERT INTO rows (number) VALUES (-1)', 'SELECT pg_switch_wal(), pg_sleep(1)', 'CHECKPOINT'];
+  // On a full disk, the server would end this connection.
+  await queryAt(database.url, ...Array.from({ length: 2 * LEFT_SEGMENTS }, () => segment).flat());
+  t.false(await database.saysNoLoss());
+  rmSync(filler);
+
+  await lab.server(follower).powerOn();
+  await database.untilNoLoss();
+  await lab.server(data).powerOff();
+  await writers.commitAfter();
+  t.is((await volumeOf(lab.cluster, VOLUME)).Node, follower);
+  await lab.server(data).powerOn();
+});
+
+test.serial('removing the label leaves no slot, role, setting or log', async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  await database.untilNoLoss();
+  t.is((await queryAt(database.url, ADDITIONS)).length, 5);
+  await database.deploy({ 'shoal.volume.on-node-loss': 'standby' }, SETTINGS);
+  await eventually(t, () => queryAt(database.url, ADDITIONS), []);
+  const { Node = '' } = await volumeOf(lab.cluster, VOLUME);
+  for (const file of ['postgresql.conf', 'postgresql.auto.conf', 'pg_hba.conf'])
+    t.notRegex(readFileSync(join(dataPathOn(Node), file), 'utf8'), /shoal/i);
+  await waitFor('no follower runs', () =>
+    ['w1', 'w2'].every((node) => lab.server(node).processesNamed('pg_receivewal').length === 0),
+  );
+  await writers.commitAfter();
+});

@@ -1,0 +1,3 @@
+import { powerCutSuite } from './power-cuts.ts';
+
+powerCutSuite('debian');
