@@ -117,7 +117,7 @@ test.serial('a preview starts and commits, without a follower', async (t) => {
   await database.shoal('project', 'update', 'default', '--preview-domain', 'preview.test');
   await database.shoal('deploy', '--yes', '--preview', 'trial');
   const psql = ['psql', '-h', '127.0.0.1', '-U', 'postgres', '-qAt', '-c', 'CREATE TABLE t ()', '-c', ADDITIONS];
-  await eventually(t, () => database.shoal('exec', '--preview', 'trial', 'db', ...psql), '');
+  await eventually(t, () => database.shoal('exec', '-p', 'shop-trial', 'db', ...psql), '');
   await database.shoal('stack', 'rm', '--preview', 'trial');
 });
 
