@@ -4,7 +4,13 @@ import { join } from 'node:path';
 import { removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import { POSTGRES_BIN } from '#test/support/databases/databases.ts';
-import { LoggedPostgres, NO_LOSS_LABELS, PASSWORD, postgresUrl, queryAt } from '#test/support/databases/logged-postgres.ts';
+import {
+  LoggedPostgres,
+  NO_LOSS_LABELS,
+  PASSWORD,
+  postgresUrl,
+  queryAt,
+} from '#test/support/databases/logged-postgres.ts';
 import { installPostgresImage, type PostgresImage } from '#test/support/databases/postgres-images.ts';
 import { RowWriters } from '#test/support/databases/row-writers.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
@@ -111,7 +117,11 @@ export class PostgresLab {
     await create('primary', 'w1', PRIMARY, `--publish=${PRIMARY_PORT}:5432`);
     await create('replica', 'w2', REPLICA);
     await waitFor('the primary waits for its replica', () =>
-      queryAt(this.#primaryUrl, "ALTER SYSTEM SET synchronous_standby_names = 'walreceiver'", 'SELECT pg_reload_conf()'),
+      queryAt(
+        this.#primaryUrl,
+        "ALTER SYSTEM SET synchronous_standby_names = 'walreceiver'",
+        'SELECT pg_reload_conf()',
+      ),
     );
   }
 }

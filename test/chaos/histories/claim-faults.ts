@@ -33,8 +33,11 @@ export async function runClaimFaults(history: History, action: ClaimFaults): Pro
     await operator.wait(AWAY_MS[action.end]);
     const isDataOff = !serverOf('data').isOn && action.faults.length === 1;
     if (action.end === 'late' && isDataOff) await requireFailover(history, goneMs);
-    else if (action.end === 'late') await operator.sees(() => history.client.servedMs > goneMs, LATE_MS - AWAY_MS.late);
-    note(`the faults end; the application ${history.client.servedMs > goneMs ? 'has answered' : 'was silent'}`);
+    else if (action.end === 'late')
+      await operator.sees(() => history.client.servedMs > goneMs, LATE_MS - AWAY_MS.late);
+    note(
+      `the faults end; the application ${history.client.servedMs > goneMs ? 'has answered' : 'was silent'}`,
+    );
   }
   await operator.untilManaged();
   await operator.untilWhole();
@@ -63,7 +66,8 @@ async function reach(
   const untilWaiting = async (isWanted: boolean): Promise<void> => {
     const untilMs = performance.now() + MOMENT_MS_MAX;
     while (readFileSync(record, 'utf8').includes('"waitsFor"') !== isWanted) {
-      if (performance.now() > untilMs) throw new Error(`commits have not ${isWanted ? 'begun' : 'ceased'} to wait`);
+      if (performance.now() > untilMs)
+        throw new Error(`commits have not ${isWanted ? 'begun' : 'ceased'} to wait`);
       await sleep(LOOK_EVERY_MS);
     }
   };

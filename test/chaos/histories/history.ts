@@ -58,9 +58,10 @@ export class History implements AsyncDisposable {
     const { operator, project, lab } = this;
     const labels = Object.entries(swarmLabelsOf(project)).map((label) => `--label-add ${label.join('=')}`);
     if (project.isPostgres) this.files.image = await installPostgresImage(lab.cluster);
-    else await operator.run(
-      `docker build -q -t database:1 ${writeImageContext(join(lab.cluster.folder, 'image'), project)}`,
-    );
+    else
+      await operator.run(
+        `docker build -q -t database:1 ${writeImageContext(join(lab.cluster.folder, 'image'), project)}`,
+      );
     await operator.run(`shoal swarm update ${labels.join(' ')}`);
     if (project.mayUseManager) await operator.run('docker node update --availability pause m1');
     this.client.addresses = NODES.map((node) => lab.cluster.node(node).address);

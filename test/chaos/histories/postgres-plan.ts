@@ -39,7 +39,13 @@ export function drawPostgresPlan(draw: Draw, others: (project: Project) => reado
 function drawClaimFaults(draw: Draw): ClaimFaults {
   const targets = draw<readonly Role[]>(
     ...([['data'], ['data'], ['data'], ['other'], ['manager']] as const),
-    ...([['data', 'other'], ['other', 'data'], ['data', 'manager'], ['manager', 'data'], ['manager', 'other']] as const),
+    ...([
+      ['data', 'other'],
+      ['other', 'data'],
+      ['data', 'manager'],
+      ['manager', 'data'],
+      ['manager', 'other'],
+    ] as const),
   );
   return {
     kind: 'claim-faults',

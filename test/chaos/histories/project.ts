@@ -73,7 +73,8 @@ export class ProjectFolder {
     if (change === 'version') this.version++;
     if (change === 'checkout') rmSync(this.path, { recursive: true });
     this.#write('compose.yaml', JSON.stringify(this.image ? this.#composeOf(this.image) : this.#compose()));
-    if (this.image) this.#write('postgres.sh', readFileSync(join(import.meta.dirname, 'postgres.sh'), 'utf8'));
+    if (this.image)
+      this.#write('postgres.sh', readFileSync(join(import.meta.dirname, 'postgres.sh'), 'utf8'));
     this.#write('init/rows.sh', 'echo 0\n');
     for (const folder of ['data', 'uploads']) this.#write(`${folder}/.gitkeep`, '');
     if (change !== 'checkout' && change !== 'gitignore') return;
@@ -114,7 +115,11 @@ export class ProjectFolder {
     };
     const db = {
       ...{ image: name, init: true, command: 'sh /postgres.sh start', ports: [`${PORT}:${PORT}`] },
-      environment: { POSTGRES_PASSWORD: 'secret', POSTGRES_INITDB_ARGS: '--wal-segsize=1', VERSION: this.version },
+      environment: {
+        POSTGRES_PASSWORD: 'secret',
+        POSTGRES_INITDB_ARGS: '--wal-segsize=1',
+        VERSION: this.version,
+      },
       deploy: { ...UPDATE, placement: { constraints: ['node.hostname!=m1'] } },
       volumes: [`data:${volumePath}`, './postgres.sh:/postgres.sh:ro'],
     };

@@ -78,7 +78,8 @@ export async function returnFromSnapshot(history: History, snapshot: Snapshot): 
   await operator.untilWhole();
   const span = { fromMs: beganMs, untilMs: servedMs ?? Date.now() };
   await history.written();
-  const mayGoBack = node === volume.Node && (project.isPostgres ? !wasComplete : isDecided || continuesByItself(project));
+  const mayGoBack =
+    node === volume.Node && (project.isPostgres ? !wasComplete : isDecided || continuesByItself(project));
   const moments = mayGoBack
     ? [newestOf(goneMs), history.model.momentOf({ fromMs: Infinity, untilMs: goneMs })]
     : [];
@@ -106,7 +107,10 @@ async function copyAgain(history: History, { isRecent }: Snapshot): Promise<(unt
 }
 
 /** Returns when the server was off, and whether "no loss" was shown then. */
-async function bootOtherDisk(history: History, node: string): Promise<{ goneMs: number; wasComplete: boolean }> {
+async function bootOtherDisk(
+  history: History,
+  node: string,
+): Promise<{ goneMs: number; wasComplete: boolean }> {
   const { lab, operator, note } = history;
   const server = lab.server(node);
   await server.powerOff();

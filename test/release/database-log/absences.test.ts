@@ -99,11 +99,14 @@ test.serial("the volume's files start and commit outside Shoal", async (t) => {
   await runCommand(['chown', '-R', 'postgres:', copy]);
   const control = (...args: string[]): Promise<string> =>
     runCommand([
-      ...['setpriv', '--reuid=postgres', '--regid=postgres', '--clear-groups', join(POSTGRES_BIN, 'pg_ctl')],
+      'setpriv',
+      ...['--reuid=postgres', '--regid=postgres', '--clear-groups', join(POSTGRES_BIN, 'pg_ctl')],
       ...['-w', '-t', '180', '-D', copy, '-l', join(folder.path, 'log'), ...args],
     ]);
   await control('-o', `-h '' -k ${folder.path}`, 'start');
-  await using _server = { [Symbol.asyncDispose]: async () => void (await control('-m', 'immediate', 'stop')) };
+  await using _server = {
+    [Symbol.asyncDispose]: async () => void (await control('-m', 'immediate', 'stop')),
+  };
   const [count] = await queryAt(
     `host=${folder.path} user=postgres`,
     'INSERT INTO rows (number) VALUES (-1)',
@@ -116,36 +119,54 @@ test.serial('a preview starts and commits, without a follower', async (t) => {
   t.timeout(10 * MINUTE_MS);
   await database.shoal('project', 'update', 'default', '--preview-domain', 'preview.test');
   await database.shoal('deploy', '--yes', '--preview', 'trial');
-  const psql = ['psql', '-h', '127.0.0.1', '-U', 'postgres', '-qAt', '-c', 'CREATE TABLE t ()', '-c', ADDITIONS];
+  const psql = [
+    'psql',
+    '-h',
+    '127.0.0.1',
+    '-U',
+    'postgres',
+    '-qAt',
+    '-c',
+    'CREATE TABLE t ()',
+    '-c',
+    ADDITIONS,
+  ];
   await eventually(t, () => database.shoal('exec', '-p', 'shop-trial', 'db', ...psql), '');
   await database.shoal('stack', 'rm', '--preview', 'trial');
 });
 
-test.serial("without the follower's node, commits go on unprotected, and the disk does not fill", async (t) => {
-  t.timeout(15 * MINUTE_MS);
-  const { data, follower } = await database.untilNoLoss();
-  const sinceMs = Date.now();
-  await lab.server(follower).powerOff();
-  await writers.commitAfter();
-  t.false(await database.saysNoLoss());
-  t.log(`longest commit: ${writers.longestCommitMs(sinceMs)} ms`);
+test.serial(
+  "without the follower's node, commits go on unprotected, and the disk does not fill",
+  async (t) => {
+    t.timeout(15 * MINUTE_MS);
+    const { data, follower } = await database.untilNoLoss();
+    const sinceMs = Date.now();
+    await lab.server(follower).powerOff();
+    await writers.commitAfter();
+    t.false(await database.saysNoLoss());
+    t.log(`longest commit: ${writers.longestCommitMs(sinceMs)} ms`);
 
-  const { bavail, bsize } = statfsSync(dataPathOn(data));
-  const filler = join(lab.cluster.node(data).dataRoot, 'filler');
-  await runCommand(['fallocate', '-l', String(bavail * bsize - LEFT_SEGMENTS * SEGMENT_BYTES), filler]);
-  const segment = ['INSERT INTO rows (number) VALUES (-1)', 'SELECT pg_switch_wal(), pg_sleep(1)', 'CHECKPOINT'];
-  // On a full disk, the server would end this connection.
-  await queryAt(database.url, ...Array.from({ length: 2 * LEFT_SEGMENTS }, () => segment).flat());
-  t.false(await database.saysNoLoss());
-  rmSync(filler);
+    const { bavail, bsize } = statfsSync(dataPathOn(data));
+    const filler = join(lab.cluster.node(data).dataRoot, 'filler');
+    await runCommand(['fallocate', '-l', String(bavail * bsize - LEFT_SEGMENTS * SEGMENT_BYTES), filler]);
+    const segment = [
+      'INSERT INTO rows (number) VALUES (-1)',
+      'SELECT pg_switch_wal(), pg_sleep(1)',
+      'CHECKPOINT',
+    ];
+    // On a full disk, the server would end this connection.
+    await queryAt(database.url, ...Array.from({ length: 2 * LEFT_SEGMENTS }, () => segment).flat());
+    t.false(await database.saysNoLoss());
+    rmSync(filler);
 
-  await lab.server(follower).powerOn();
-  await database.untilNoLoss();
-  await lab.server(data).powerOff();
-  await writers.commitAfter();
-  t.is((await volumeOf(lab.cluster, VOLUME)).Node, follower);
-  await lab.server(data).powerOn();
-});
+    await lab.server(follower).powerOn();
+    await database.untilNoLoss();
+    await lab.server(data).powerOff();
+    await writers.commitAfter();
+    t.is((await volumeOf(lab.cluster, VOLUME)).Node, follower);
+    await lab.server(data).powerOn();
+  },
+);
 
 test.serial('removing the label leaves no slot, role, setting or log', async (t) => {
   t.timeout(10 * MINUTE_MS);

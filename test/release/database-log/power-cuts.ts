@@ -36,7 +36,7 @@ async function cutRepeatedly(t: ExecutionContext, lab: Lab, build: PostgresBuild
   const database = new LoggedPostgres(cluster, await installPostgresImage(cluster, build));
   await database.deploy(LABELS, ['max_wal_size=32MB', 'min_wal_size=32MB']);
   await using writers = new RowWriters(database.url, { clients: 8, pauseMs: 200 });
-  for (let cuts = 0; cuts < CUTS; ) {
+  for (let cuts = 0; cuts < CUTS;) {
     await database.untilNoLoss();
     await sleep(randomInt(random, CUT_WITHIN_MS));
     const { data, follower } = await database.untilNoLoss();
@@ -52,7 +52,9 @@ async function cutRepeatedly(t: ExecutionContext, lab: Lab, build: PostgresBuild
     if (!hasMoved.yes) await lab.server(data).powerOn();
     const { confirmedMs } = await writers.commitAfter(offMs);
     const what = hasMoved.yes ? `cut ${++cuts}` : 'a cut without the claim';
-    console.log(`${what}: first commit after ${(confirmedMs - cutMs) / 1_000} s; ${writers.commits.length} rows`);
+    console.log(
+      `${what}: first commit after ${(confirmedMs - cutMs) / 1_000} s; ${writers.commits.length} rows`,
+    );
     if (hasMoved.yes) await lab.server(data).powerOn();
     t.deepEqual(await database.lostRows(writers), [], 'no confirmed row is lost');
   }

@@ -74,7 +74,8 @@ export class LoggedPostgres {
     return waitFor('the volume says "no loss"', async () => {
       const volume = await volumeOf(this.#cluster, VOLUME);
       const { Node: data, State, Standby } = volume;
-      if (State === 'ready' && data && Standby?.Node && Standby.NoLoss) return { data, follower: Standby.Node };
+      if (State === 'ready' && data && Standby?.Node && Standby.NoLoss)
+        return { data, follower: Standby.Node };
       throw new Error(JSON.stringify(volume));
     });
   }

@@ -55,7 +55,9 @@ export class RowWriters implements AsyncDisposable {
 
   async #keepWriting(): Promise<void> {
     while (!this.#isStopping) {
-      const psql = spawn(join(POSTGRES_BIN, 'psql'), ['-XqAt', '-v', 'ON_ERROR_STOP=1', this.#url], { env: {} });
+      const psql = spawn(join(POSTGRES_BIN, 'psql'), ['-XqAt', '-v', 'ON_ERROR_STOP=1', this.#url], {
+        env: {},
+      });
       this.#processes.add(psql);
       psql.stdin.on('error', () => undefined);
       psql.stderr.resume();
