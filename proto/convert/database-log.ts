@@ -40,6 +40,7 @@ const setup = messageConverter<types.LogSetup, wire.LogSetup>('setup of a log', 
   password: text,
   dataPath: text,
   volumes: list(text),
+  logPlace: optional(messageConverter('place of a log', { volume: text, subpath: text })),
 });
 
 const leave = messageConverter<NonNullable<types.LogSource['leave']>, wire.LogLeave>('end of a claim', {
@@ -57,6 +58,8 @@ export const logSource = messageConverter<types.LogSource, wire.LogSource>('sour
   obstacle: optional(text),
   outgrownCopyId: optional(uint64),
   isClean: optional(flag),
+  question: optional(uint32),
+  isBehind: optional(flag),
 });
 
 const archive = messageConverter<types.LogArchive, wire.LogArchive>('archive of a log', {
@@ -67,7 +70,13 @@ const archive = messageConverter<types.LogArchive, wire.LogArchive>('archive of 
   hasDropped: optional(flag),
 });
 
+const answer = messageConverter<NonNullable<types.LogCopy['answer']>, wire.LogAnswer>('end of a log', {
+  question: uint32,
+  tail: optional(text),
+});
+
 const COPY_FIELDS = {
+  answer: optional(answer),
   archive: optional(archive),
   chainId: text,
   isBroken: optional(flag),

@@ -1,6 +1,7 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isOlder, newestOf, recordOf } from '#proto/types/volumes/copies.ts';
+import { isBehindLog } from '#proto/types/volumes/database-log.ts';
 import { isSameStamp, isWitness, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { AsideFolder, VolumeData, VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import type { LocalFolder, LocalVolume, Staging } from '../disk.ts';
@@ -65,6 +66,7 @@ export function hasData({ folder }: LocalVolume, stamp: VolumeStamp | undefined)
 
 /** Whether the managers know of a later state than the node's folder has: another generation, or writes that a snapshot lacks. */
 export function isOutdated({ volume, local }: Omit<VolumeFacts, 'self'>): boolean {
+  if (volume && isBehindLog(volume)) return true;
   return volume?.data?.newerCopy !== undefined || isOlder(recordOf(local.folder), newestOf(volume));
 }
 

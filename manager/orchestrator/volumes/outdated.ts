@@ -1,6 +1,7 @@
 import { isoTime } from '#proto/base/duration.ts';
 import { acceptanceOf } from '#proto/types/acceptance.ts';
 import { compareCopies, recordOf } from '#proto/types/volumes/copies.ts';
+import { isBehindLog } from '#proto/types/volumes/database-log.ts';
 import { dataFolderOf, isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodeNameOf } from '../slots.ts';
@@ -12,7 +13,7 @@ import { recoveriesOf } from './recovery.ts';
 
 /** The node decides this, because a late report may carry an earlier mark than the directory has. */
 export function isOutdated(volume: VolumeRow): boolean {
-  if (volume.data?.newerCopy !== undefined) return true;
+  if (volume.data?.newerCopy !== undefined || isBehindLog(volume)) return true;
   return dataFolderOf(volume)?.isOutdated === true && isSameStamp(volume.mark, volume.data?.stamp);
 }
 
@@ -29,7 +30,10 @@ interface WayOn {
 export function waysOnOf(view: StoreView, volume: VolumeRow): [WayOn, ...WayOn[]] {
   const own = recordOf(dataFolderOf(volume));
   const copies = recoveriesOf(view, volume)
-    .filter(({ mark }) => compareCopies(mark, own) === 'newer')
+    .filter(
+      ({ verb, mark }) =>
+        compareCopies(mark, own) === 'newer' || (verb === 'failover' && isBehindLog(volume)),
+    )
     .map(({ verb, what, atMs, isComplete }) => ({
       command: `shoal volume ${verb} ${volume.id}`,
       source: `the ${what}${isComplete ? ', which has every transaction' : ` of ${isoTime(atMs)}`}`,
@@ -60,6 +64,9 @@ export function outdatedText(view: StoreView, volume: VolumeRow): string {
   const node = data?.nodeId && nodeNameOf(view.nodes, data.nodeId);
   if (data?.newerCopy)
     return `node ${node} has returned with older data, as from a snapshot: ${nodeNameOf(view.nodes, data.newerCopy.nodeId)} has a copy with writes that it lacks`;
+  const follower = isBehindLog(volume) && volume.log?.chain?.nodeId;
+  if (follower)
+    return `node ${node} has returned with older data, as from a snapshot: the log on ${nodeNameOf(view.nodes, follower)} has transactions that it lacks`;
   const times = ownMs && mark ? `: it is of ${isoTime(ownMs)}, but was used until ${isoTime(mark.atMs)}` : '';
   return `node ${node} has returned with older data, as from a snapshot${times}`;
 }

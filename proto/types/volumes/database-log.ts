@@ -98,6 +98,10 @@ export interface LogSource {
   readonly outgrownCopyId?: number;
   /** The database has no slot, role or setting of Shoal. */
   readonly isClean?: boolean;
+  /** A random number, which asks where the follower's log ends. No server starts meanwhile. Read it with `questionOf`. */
+  readonly question?: number;
+  /** The database lacks the end of the follower's log, as after a return from a snapshot. Read it with `isBehindLog`. */
+  readonly isBehind?: boolean;
 }
 
 /** How a follower connects, and what a replay must know of the server. */
@@ -113,6 +117,8 @@ export interface LogSetup {
    * It is an obstacle if the volume with the label lacks the data directory, or if a part lies outside the task's named volumes.
    */
   readonly volumes: readonly string[];
+  /** The directory with the server's own log. */
+  readonly logPlace?: { readonly volume: string; readonly subpath: string };
 }
 
 /** What a node reports of its directory with the log of one chain. */
@@ -124,6 +130,8 @@ export interface LogCopy {
   readonly error?: string;
   /** Absent unless the log goes to a backup repository. */
   readonly archive?: LogArchive;
+  /** To `LogSource.question`. Only the database's driver reads `tail`, which is absent if the log is empty. */
+  readonly answer?: { readonly question: number; readonly tail?: string };
 }
 
 /** How far the backup repository has the log of a chain. It changes every few minutes. */
@@ -196,7 +204,7 @@ export interface LogReplay {
 }
 
 interface Logged {
-  readonly data?: { readonly stamp: VolumeStamp };
+  readonly data?: { readonly stamp: VolumeStamp; readonly nodeId?: NodeId };
   readonly log?: Pick<DatabaseLog, 'chain' | 'source'>;
 }
 
@@ -211,4 +219,20 @@ export function setupOf(volume: Logged): LogSetup | undefined {
   const [chain, source] = [chainOf(volume), volume.log?.source];
   const isOpen = chain !== undefined && !chain.isClosed && !source?.isBroken;
   return isOpen && source?.setup?.chainId === chain.id ? source.setup : undefined;
+}
+
+/** Returns the setup of the present chain, if another node has its log. That can show that the data has gone back in time. */
+export function comparableSetupOf(volume: Logged): LogSetup | undefined {
+  const [chain, { setup, isBroken } = {}] = [chainOf(volume), volume.log?.source];
+  const isApart = chain !== undefined && chain.nodeId !== volume.data?.nodeId;
+  return isApart && !isBroken && setup?.chainId === chain.id && setup.logPlace ? setup : undefined;
+}
+
+/** Returns the question that the data's node has for the present follower. */
+export function questionOf(volume: Logged): number | undefined {
+  return comparableSetupOf(volume) && volume.log?.source?.question;
+}
+
+export function isBehindLog(volume: Logged): boolean {
+  return comparableSetupOf(volume) !== undefined && volume.log?.source?.isBehind === true;
 }

@@ -27,13 +27,15 @@ export const anyLogSource = object<types.LogSource>(
     leave: fc.record({ term: count, cause: sourceCause }, { noNullPrototype: true }),
     setup: object<types.LogSetup>(
       { chainId: text, port: uint32, password: text, dataPath: text, volumes: shortList(text) },
-      {},
+      { logPlace: fc.record({ volume: text, subpath: text }, { noNullPrototype: true }) },
     ),
     followedTaskId: taskId,
     isBroken: flag,
     obstacle: text,
     outgrownCopyId: count,
     isClean: flag,
+    question: uint32,
+    isBehind: flag,
   },
 );
 
@@ -42,7 +44,12 @@ const archive = object<types.LogArchive>(
   { error: text, hasDropped: flag },
 );
 
-export const anyLogCopy = object<types.LogCopy>({ chainId: text }, { isBroken: flag, error: text, archive });
+const answer = object<NonNullable<types.LogCopy['answer']>>({ question: uint32 }, { tail: text });
+
+export const anyLogCopy = object<types.LogCopy>(
+  { chainId: text },
+  { isBroken: flag, error: text, archive, answer },
+);
 
 export const anyDatabaseLog = object<types.DatabaseLog>(
   {

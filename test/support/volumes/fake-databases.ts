@@ -9,11 +9,13 @@ export class FakeDatabases {
   readonly servers = new Map<string, FakeServer>();
   readonly records = new Map<string, SourceRecord>();
   writeError: Error | undefined;
+  /** The end of the log in the files of all databases. A tail is such a number, too. */
+  logEnd = 0;
   freeBytes = 2 ** 40;
 
   readonly modules: Pick<
     LogSourcesModules,
-    'records' | 'tasks' | 'removeSlots' | 'freeBytes' | 'settingFolder'
+    'records' | 'tasks' | 'removeSlots' | 'lacksTail' | 'freeBytes' | 'settingFolder'
   > = {
     records: {
       has: (volume) => this.records.has(volume),
@@ -26,6 +28,7 @@ export class FakeDatabases {
     },
     tasks: (volume) => [this.servers.get(volume) ?? []].flat(),
     removeSlots: async () => undefined,
+    lacksTail: async (_setup, tail) => this.logEnd < Number(tail),
     freeBytes: async () => this.freeBytes,
     settingFolder: () => ({ destination: '/setting', fill: () => undefined }),
   };

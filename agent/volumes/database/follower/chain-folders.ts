@@ -6,6 +6,7 @@ import type { VolumeFolders } from '../../../core/files/volume-folders.ts';
 import { makeFolder, replaceFile, syncToDisk } from '../../../core/linux/files/durable.ts';
 import { entryNames, maybeReadJson } from '../../../core/linux/files/maybe-read.ts';
 import { segmentsIn } from '../postgres/segments.ts';
+import { tailIn } from '../postgres/tail.ts';
 import type { ChainKey, Segment, StoredChain } from './plan/chain.ts';
 
 /** No volume's name can begin with a dot. */
@@ -41,6 +42,11 @@ export class ChainFolders {
   /** Returns the segments, sorted by name. */
   segments(key: ChainKey): Promise<Segment[]> {
     return segmentsIn(this.logPathOf(key));
+  }
+
+  /** See `LogCopy.answer`. */
+  tail(key: ChainKey): Promise<string | undefined> {
+    return tailIn(this.logPathOf(key));
   }
 
   /** Writes the note last: a chain that is listed has its directory. */

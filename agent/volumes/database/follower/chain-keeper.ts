@@ -4,7 +4,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { chainOf, type LogCopy } from '#proto/types/volumes/database-log.ts';
+import { chainOf, type LogCopy, questionOf } from '#proto/types/volumes/database-log.ts';
 import { ChainLog, type ChainLogModules } from './chain-log.ts';
 import type { ChainKey, StoredChain } from './plan/chain.ts';
 import { type ContactSample, hasLostServer, type Silence, silenceAfter } from './plan/contact.ts';
@@ -60,6 +60,7 @@ export class ChainKeeper implements AsyncDisposable {
   #silence: Silence | undefined;
   #failing: { readonly sinceMs: number; readonly error: string } | undefined;
   #upkeepAtMs = 0;
+  #answer: LogCopy['answer'];
   #reported: LogCopy | undefined;
   #isIdle = false;
   #cancelTimer: (() => void) | undefined;
@@ -90,13 +91,13 @@ export class ChainKeeper implements AsyncDisposable {
     const facts = this.#facts();
     const { chainId, stored } = facts;
     const archive = this.#modules.archives?.reportOf(this.#key);
-    const copy = { chainId, ...(archive && { archive }) };
+    const copy = { chainId, ...(archive && { archive }), ...(this.#answer && { answer: this.#answer }) };
     if (isGone(facts) || stored?.fault !== undefined)
       return { ...copy, isBroken: true, error: stored?.fault ?? 'the directory of its log is gone' };
     const { sinceMs = Number.POSITIVE_INFINITY, error } = this.#failing ?? {};
     const isFailing = this.#modules.clock.monotonicMs() - sinceMs >= FAILING_MS_MIN;
     const reason = this.#log.isFull ? DISK_FULL : isFailing && error;
-    return stored && { ...copy, ...(reason && { error: reason }) };
+    return stored || this.#answer ? { ...copy, ...(reason && { error: reason }) } : undefined;
   }
 
   /** Stops the follower for good. Returns the chain as it is then; undefined if it has no directory. */
@@ -152,12 +153,27 @@ export class ChainKeeper implements AsyncDisposable {
     if (this.#isClosing) await this.#log.close();
     // A follower that starts must find no gap, and one that has to stop must not wait for the upkeep.
     if (this.#wanted === undefined) await this.#log.check();
+    await this.#maybeAnswer();
     await this.#follow(signal);
     if (clock.monotonicMs() < this.#upkeepAtMs && !this.#isClosing) return;
     this.#upkeepAtMs = clock.monotonicMs() + UPKEEP_EVERY_MS;
     await this.#log.keepUp(() => this.#facts(), signal);
     await this.#follow(signal);
     this.#noteFailure(this.#wanted && (await processes.recentError(this.#key)));
+  }
+
+  /** The data's node asks only while no server runs, so the log has its end. */
+  async #maybeAnswer(): Promise<void> {
+    const facts = this.#facts();
+    const question = facts.assigned && isCurrent(facts) ? questionOf(facts.assigned) : undefined;
+    if (question === this.#answer?.question) return;
+    this.#answer = undefined;
+    if (question === undefined) return;
+    await this.#log.check();
+    const isWhole = facts.stored !== undefined && this.#log.stored?.fault === undefined;
+    const tail = isWhole ? await this.#modules.folders.tail(this.#key) : undefined;
+    this.#answer = { question, ...(tail && { tail }) };
+    this.#modules.onChange();
   }
 
   async #follow(signal: AbortSignal): Promise<void> {

@@ -24,7 +24,7 @@ export interface ChainArchives {
 export interface ChainLogModules {
   readonly folders: Pick<
     ChainFolders,
-    'create' | 'update' | 'segments' | 'removeSegments' | 'remove' | 'freeBytes'
+    'create' | 'update' | 'segments' | 'tail' | 'removeSegments' | 'remove' | 'freeBytes'
   >;
   readonly disk: Pick<VolumeDisk, 'read' | 'stagingPaths'>;
   readonly driver: Pick<LogDriver, 'gapIn' | 'neededFrom'>;

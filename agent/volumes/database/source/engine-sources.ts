@@ -10,6 +10,7 @@ import type { NodeFolder } from '../../../core/engine.ts';
 import { cgroupOf } from '../../../core/execs/usage.ts';
 import { removeFile, replaceFile } from '../../../core/linux/files/durable.ts';
 import { maybeReadText } from '../../../core/linux/files/maybe-read.ts';
+import { pathInRoot } from '../../../core/linux/files/root-path.ts';
 import { ProcessFamily } from '../../../core/linux/processes/process-family.ts';
 import type { Engine } from '../../../core/open-engine.ts';
 import type { VolumeDisk } from '../../disk.ts';
@@ -29,7 +30,10 @@ const SIGKILL = 9;
 export function engineSources(
   engine: Pick<Engine, 'modules' | 'execs'>,
   disk: Pick<VolumeDisk, 'dataPath' | 'containers'>,
-): Pick<LogSourcesModules, 'records' | 'tasks' | 'removeSlots' | 'freeBytes' | 'settingFolder'> {
+): Pick<
+  LogSourcesModules,
+  'records' | 'tasks' | 'removeSlots' | 'lacksTail' | 'freeBytes' | 'settingFolder'
+> {
   return {
     settingFolder,
     records: recordsOn(disk),
@@ -41,6 +45,11 @@ export function engineSources(
         )
         .map((container) => taskOf(engine, container)),
     removeSlots: (volume, dataSubpath) => DRIVER.removeSlots(disk.dataPath(volume), dataSubpath),
+    async lacksTail({ logPlace }, tail) {
+      const directory = logPlace && pathInRoot(disk.dataPath(logPlace.volume), logPlace.subpath);
+      // Without the directory, the volume has another database or none, which breaks the chain.
+      return directory !== undefined && existsSync(directory) && (await DRIVER.lacksTail(directory, tail));
+    },
     freeBytes: (volume) => statfs(disk.dataPath(volume)).then(({ bavail, bsize }) => bavail * bsize),
   };
 }

@@ -68,7 +68,7 @@ export class LogSources implements AsyncDisposable {
     return (
       held && {
         isFinal: false,
-        reason: `waiting for the managers to release the commits of volume ${held.id}`,
+        reason: `waiting for the managers to release the commits of volume ${held.id}, or for a comparison with its log`,
       }
     );
   }

@@ -200,7 +200,7 @@ export class ServerWatch implements Disposable {
       obstacle: task.hasSetting ? (facts.obstacle ?? misplaced) : NOT_LABELLED,
       isOverfull:
         retainedBytes > 0 &&
-        isOverfull(retainedBytes, await freeBytes(places?.logVolume ?? this.#opts.volume)),
+        isOverfull(retainedBytes, await freeBytes(places?.logPlace.volume ?? this.#opts.volume)),
     };
   }
 

@@ -6,6 +6,7 @@ import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { chainOf, type LogSource, type SourceLeaveCause } from '#proto/types/volumes/database-log.ts';
 import type { VolumeDisk } from '../../disk.ts';
 import { hasData } from '../../plan/next-change.ts';
+import { Comparison, type ComparisonModules } from './comparison.ts';
 import { type Baseline, type Baselines, baselinesAfter, outgrownCopyOf } from './plan/copy-age.ts';
 import { NO_RECORD, recordAfter, type SourceRecord } from './plan/record.ts';
 import { isClaimed, leaveCauseOf, type SourceFacts, sourceReportOf } from './plan/report.ts';
@@ -21,7 +22,9 @@ export interface SourceRecords {
   remove(volume: string): Promise<void>;
 }
 
-export interface SourceModules extends Pick<WatchModules, 'freeBytes' | 'clock' | 'random' | 'log'> {
+export interface SourceModules
+  extends ComparisonModules,
+    Pick<WatchModules, 'freeBytes' | 'clock' | 'random' | 'log'> {
   readonly disk: Pick<VolumeDisk, 'read'>;
   readonly records: SourceRecords;
   readonly tasks: (volume: string) => DatabaseTask[];
@@ -41,6 +44,7 @@ export class SourceKeeper implements AsyncDisposable {
   readonly #modules: SourceModules;
   readonly #wake = new WakeSignal();
   readonly #stopping = new AbortController();
+  readonly #comparison: Comparison;
   readonly #loop: Promise<void>;
   #volume: AssignedVolume;
   /** Never ahead of the disk. Undefined until it is read. */
@@ -57,6 +61,7 @@ export class SourceKeeper implements AsyncDisposable {
   constructor(volume: AssignedVolume, modules: SourceModules) {
     this.#volume = volume;
     this.#modules = modules;
+    this.#comparison = new Comparison(modules);
     this.#loop = this.#run();
   }
 
@@ -85,6 +90,7 @@ export class SourceKeeper implements AsyncDisposable {
   admits(taskId: TaskId): boolean {
     const [volume, record] = [this.#volume, this.#record];
     if (record === undefined || record.term < (volume.log?.claim.term ?? 0)) return false;
+    if (this.#comparison.holds(volume)) return false;
     if (!isClaimed({ volume, record }) || record.waitsFor?.taskId === taskId) return true;
     if (this.#blockingTerm !== record.term) this.wake();
     this.#blockingTerm = record.term;
@@ -103,7 +109,8 @@ export class SourceKeeper implements AsyncDisposable {
   report(): LogSource | undefined {
     if (!this.#hasPassed || this.#record === undefined || this.#volume.log === undefined) return undefined;
     const outgrownCopyId = outgrownCopyOf(this.#volume, this.#baselines, this.#baseline());
-    return sourceReportOf(this.#facts(this.#record), { leave: this.#leave, outgrownCopyId });
+    const report = sourceReportOf(this.#facts(this.#record), { leave: this.#leave, outgrownCopyId });
+    return { ...report, ...this.#comparison.report(this.#volume) };
   }
 
   /** Changes nothing in the database: commits go on waiting, or not. */
@@ -159,6 +166,7 @@ export class SourceKeeper implements AsyncDisposable {
     for (const task of tasks) task.setWaiting(this.waitsFor);
     this.#announce();
     const watch = this.#watchOf(tasks, chainOf(volume)?.id);
+    await this.#comparison.step(volume, watch !== undefined);
     if (volume.log === undefined) return await this.#forget(watch);
     if (this.#record.appliedTerm < this.#record.term && !watch?.isConnected) {
       await watch?.reload();

@@ -37,6 +37,8 @@ export interface DatabaseDriver {
   ): ReturnType<DatabaseTask['connect']>;
   /** Deletes Shoal's slots from the files of a database that does not run. `root` is the volume's directory on the node. */
   removeSlots(root: string, dataSubpath: string): Promise<void>;
+  /** See `ComparisonModules`. `directory` has the server's own log. */
+  lacksTail(directory: string, tail: string): Promise<boolean>;
 }
 
 /** The task's programs are its user's, so their output may be anything. */

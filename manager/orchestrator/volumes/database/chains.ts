@@ -1,11 +1,12 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { chainOf, type LogChain } from '#proto/types/volumes/database-log.ts';
+import { chainOf, type LogChain, questionOf } from '#proto/types/volumes/database-log.ts';
 import { isArchived } from '#proto/types/volumes/log-archive.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { isStep } from '../../roles.ts';
 import { mountOf } from '../bindings.ts';
 import { type Placed, whyNoRepository } from '../operations/begin.ts';
+import { dataLossOf } from '../operations/nodes.ts';
 import { outcomeOf, settingLabelsOf, settingsOfVolume } from '../operations/operation.ts';
 import { getsStandby, STANDBY_DOWN_MS_MAX } from '../operations/standby.ts';
 import { isLogDamaged } from './coverage.ts';
@@ -46,10 +47,17 @@ export function followerOf(view: StoreView, volume: Placed, nowMs: number): Foll
   return untilMs > nowMs ? { nodeId: standby.nodeId, untilMs } : forBackups;
 }
 
-/** Whether the present chain can go on, with its follower on this node. */
+/** Whether the data's node compares the database with the log, and the follower's node can respond. */
+export function awaitsComparison(view: StoreView, volume: Volume): boolean {
+  const chain = questionOf(volume) === undefined ? undefined : chainOf(volume);
+  return chain !== undefined && dataLossOf(view, chain.nodeId) === undefined && !isLogDamaged(volume);
+}
+
+/** Whether the present chain can go on, with its follower on this node. A server that starts without its comparison needs a new one. */
 export function continuesOn(volume: Volume, nodeId: NodeId | undefined): boolean {
   const [chain, source] = [chainOf(volume), volume.log?.source];
   if (chain === undefined) return nodeId === undefined;
+  if (questionOf(volume) !== undefined) return false;
   const isBroken = source?.isBroken && source.setup?.chainId === chain.id;
   return chain.nodeId === nodeId && !chain.isClosed && !isBroken && !isLogDamaged(volume);
 }

@@ -8,7 +8,7 @@ import { EMPTY_PLAN, joinPlans, waitUntil } from '../../plans.ts';
 import { hasData, hasLiveData, type Placed } from '../operations/begin.ts';
 import { put, settingsOfVolume } from '../operations/operation.ts';
 import { isOutdated } from '../outdated.ts';
-import { continuesOn, followerOf, newChain, serverOf } from './chains.ts';
+import { awaitsComparison, continuesOn, followerOf, newChain, serverOf } from './chains.ts';
 import { isReleased, type Logged, left, nextClaimOf } from './claims.ts';
 
 /** Keeps the field `log` of each volume with the label `shoal.volume.database`: its server, its chain and its claim. */
@@ -27,7 +27,7 @@ function planLog(view: StoreView, volume: Volume, nowMs: number): Plan {
   if (settled !== undefined) return write(volume, settled);
   // The claim and the chain are what a failover continues from.
   if (!hasLiveData(view, volume) || isOutdated(volume) || operation?.kind === 'failover') return EMPTY_PLAN;
-  return planChain(view, logged, nowMs);
+  return awaitsComparison(view, volume) ? EMPTY_PLAN : planChain(view, logged, nowMs);
 }
 
 function planFirst(view: StoreView, volume: Volume, nowMs: number): Plan {

@@ -2,10 +2,11 @@ import { isoTime, MINUTE_MS } from '#proto/base/duration.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { networkIdsOf, type ServiceSpec } from '#proto/types/specs.ts';
 import { compareCopies, recordOf } from '#proto/types/volumes/copies.ts';
+import { isBehindLog } from '#proto/types/volumes/database-log.ts';
 import { dataFolderOf, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
-import { coveredUntilMs, isLogDamaged, standbyMarkOf } from '../database/coverage.ts';
+import { coveredUntilMs, isLogDamaged, standbyChainOf, standbyMarkOf } from '../database/coverage.ts';
 import { isOutdated, oldDataAcceptanceOf } from '../outdated.ts';
 import { waysOutOf } from '../recovery.ts';
 import type { Placed } from './begin.ts';
@@ -57,6 +58,7 @@ function oldCopyDangerOf(view: StoreView, volume: Placed, nowMs: number): string
 
 function whyOld(view: StoreView, volume: Placed, nowMs: number): string | undefined {
   if (isLogDamaged(volume)) return 'and the log that continues it has a gap, or is damaged';
+  if (isBehindLog(volume) && standbyChainOf(volume)) return undefined;
   if (!isOutdated(volume))
     return isStandbyOld(view, volume, lastUpMs(view, volume, nowMs)) ? 'long before the loss' : undefined;
   const order = compareCopies(standbyMarkOf(volume), recordOf(dataFolderOf(volume)));

@@ -1,6 +1,7 @@
 import { ConditionKind, conditionMessage } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { isAwayForReboot } from '#proto/types/reboot.ts';
+import { questionOf } from '#proto/types/volumes/database-log.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
@@ -36,7 +37,8 @@ export function whyUnreadable(view: StoreView, volume: Volume): string | undefin
   const loss = lossOf(view, data.nodeId);
   if (loss !== undefined) return `${loss}: bring it back, or ${waysWithoutNodeOf(view, volume)}`;
   const unconfirmed = `node ${nodeNameOf(view.nodes, data.nodeId)} has not confirmed the directory of volume ${id} yet: try again in a few seconds`;
-  return data.state === 'found' ? unconfirmed : whyOutdated(view, volume);
+  if (data.state === 'found') return unconfirmed;
+  return whyOutdated(view, volume) ?? (questionOf(volume) === undefined ? undefined : unconfirmed);
 }
 
 /** Returns why a node cannot receive the data of a volume, whatever its tasks need; undefined if it can. */

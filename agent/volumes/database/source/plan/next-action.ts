@@ -62,11 +62,11 @@ function setupAction(
   { facts, places, obstacle }: Observation,
 ): SourceAction | undefined {
   if (obstacle !== undefined || places === undefined) return undefined;
-  const { volumes, dataSubpath } = places;
+  const { volumes, dataSubpath, logPlace } = places;
   if (!record.isTouched || record.dataSubpath !== dataSubpath)
     return { kind: 'store', record: { ...record, isTouched: true, dataSubpath } };
   if (!facts.isSetUp || !facts.hasSlot) return { kind: 'set-up', password, addsSlot: !facts.hasSlot };
-  const setup = { chainId, port: facts.port, password, dataPath: facts.dataPath, volumes };
+  const setup = { chainId, port: facts.port, password, dataPath: facts.dataPath, volumes, logPlace };
   return sameValue(setup, record.setup)
     ? undefined
     : { kind: 'store', record: { ...record, setup, isBroken: undefined } };

@@ -4,7 +4,7 @@ import type { ServerFacts, TaskMount } from '../server.ts';
 export interface Places {
   /** Sorted. */
   readonly volumes: readonly string[];
-  readonly logVolume: string;
+  readonly logPlace: { readonly volume: string; readonly subpath: string };
   /** The data directory, relative to the volume with the label. */
   readonly dataSubpath: string;
 }
@@ -26,15 +26,16 @@ export function placesOf(
     return {
       obstacle: `a part of the database is in ${outside}, which no copy has: keep it in a named volume`,
     };
-  const parts = [
-    ...partsOf(data.subpath ?? ''),
-    ...partsOf(dataPath).slice(partsOf(data.destination).length),
-  ];
+  const log = mountOf(logPath, mounts) ?? data;
   return {
     volumes: [...new Set(paths.flatMap((path) => mountOf(path, mounts)?.volume ?? []))].sort(),
-    logVolume: mountOf(logPath, mounts)?.volume ?? name,
-    dataSubpath: parts.join('/'),
+    logPlace: { volume: log.volume ?? name, subpath: subpathOf(logPath, log) },
+    dataSubpath: subpathOf(dataPath, data),
   };
+}
+
+function subpathOf(path: string, { subpath = '', destination }: TaskMount): string {
+  return [...partsOf(subpath), ...partsOf(path).slice(partsOf(destination).length)].join('/');
 }
 
 function mountOf(path: string, mounts: readonly TaskMount[]): TaskMount | undefined {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fieldOf, isJsonObject, listIn, textIn } from '#proto/base/json.ts';
 import { syncToDisk } from '../../../../core/linux/files/durable.ts';
 import { pathInRoot } from '../../../../core/linux/files/root-path.ts';
+import { lacksTail } from '../../postgres/tail.ts';
 import type { ServerFacts, ServerProgress, ServerSession } from '../server.ts';
 import { type DatabaseDriver, runToEnd, type StartProgram, wordsOf } from '../task-programs.ts';
 import { claimObstacleIn, hasInclude, obstacleIn, settingIn } from './obstacles.ts';
@@ -54,6 +55,8 @@ export const POSTGRES: DatabaseDriver = {
     for (const name of slots) await rm(join(directory, name), { recursive: true });
     await syncToDisk(directory);
   },
+
+  lacksTail,
 };
 
 interface SessionModules {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { TaskState } from '#proto/types/states.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import type { ClaimState, LogSource } from '#proto/types/volumes/database-log.ts';
+import type { ClaimState, DatabaseLog, LogSource } from '#proto/types/volumes/database-log.ts';
 import { assignedTask } from '#test/support/agent-tasks.ts';
 import { dataOf, OTHER, operationOf, stampOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
 import { FakeServer } from '#test/support/volumes/fake-databases.ts';
@@ -198,4 +198,41 @@ test('log source: a setting that only concerns the claim is no obstacle without 
   t.deepEqual([lab.source?.obstacle, lab.source?.followedTaskId], ['fsync is off', undefined]);
   await lab.row({ ...rowOf('async', 1), settings: {} });
   t.is(lab.source?.obstacle, undefined);
+});
+
+/** Returns a node whose daemon has started without a server, and the rows with which its follower responds. */
+async function rebooted(): Promise<[Lab, (tail: string, question?: number) => Promise<void>]> {
+  const lab = await Lab.in('async');
+  const assign = async (copies: DatabaseLog['copies'], source = lab.source): Promise<void> => {
+    const row = rowOf('async', 1);
+    await lab.assign({ ...row, log: { ...row.log, source, copies } as DatabaseLog }, ['t2']);
+    await lab.clock.advance(10_000);
+  };
+  const before = lab.source;
+  lab.databases.servers.clear();
+  lab.databases.logEnd = 100;
+  await lab.restart();
+  await assign([], before);
+  const answer = (tail: string, question = lab.source?.question ?? 0): Promise<void> =>
+    assign([{ chainId: 'a', nodeId: OTHER, answer: { question, tail } }]);
+  return [lab, answer];
+}
+
+test('log source: after a reboot, the server starts only with the answer to its own question', async (t) => {
+  const [opened, answer] = await rebooted();
+  await using lab = opened;
+  await answer('100', (lab.source?.question ?? 0) + 1);
+  t.not(lab.statusOf('t2')?.state, TaskState.Running);
+  await answer('100');
+  t.deepEqual([lab.statusOf('t2')?.state, lab.source?.question], [TaskState.Running, undefined]);
+});
+
+test("log source: data that lacks the end of the follower's log is outdated, and starts no server", async (t) => {
+  const [opened, answer] = await rebooted();
+  await using lab = opened;
+  await answer('101');
+  t.true(lab.source?.isBehind);
+  await answer('101');
+  t.true(lab.reported?.folder?.isOutdated);
+  t.not(lab.statusOf('t2')?.state, TaskState.Running);
 });

@@ -13,7 +13,7 @@ test('places: each part belongs to the deepest mount above it', (t) => {
   ];
   t.deepEqual(placesOf('db', { ...PATHS, otherPaths: ['/space/a'] }, mounts), {
     volumes: ['big', 'db', 'wal'],
-    logVolume: 'wal',
+    logPlace: { volume: 'wal', subpath: '' },
     dataSubpath: 'one/18/docker',
   });
 });

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { beginFailover } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { waysOnOf } from '#manager/orchestrator/volumes/outdated.ts';
 import { recoveryText } from '#manager/orchestrator/volumes/recovery.ts';
 import type { VolumeStamp } from '#proto/types/volumes/volume.ts';
 import { MINUTE_MS } from '../operations/operated-cluster.ts';
@@ -106,4 +107,29 @@ test("logged failover: the database's second volume loses nothing; other files w
   const lossesOf = (name: string) => cluster.volume(name).losses?.length;
   t.deepEqual(['data', 'wal', 'exports'].map(lossesOf), [undefined, undefined, 1]);
   t.not(cluster.volume('wal').data?.nodeId, 'a' as never);
+});
+
+test('logged failover: data that is behind its log is outdated, and a failover records no loss', (t) => {
+  const cluster = new LoggedCluster();
+  const { follower, log } = cluster;
+  cluster.reportSource({ question: 1, leave: { term: log.claim.term, cause: 'new-task' } });
+  cluster.advance(MINUTE_MS);
+  t.deepEqual(cluster.log.claim, log.claim);
+  cluster.reportSource({ question: 1, isBehind: true });
+  t.deepEqual(waysOnOf(cluster.view, cluster.volume('data'))[0], {
+    command: 'shoal volume failover data',
+    source: `the standby copy on ${follower}, which has every transaction`,
+  });
+  cluster.isSilent = true;
+  failOver(cluster);
+  t.like(cluster.volume('data'), { data: { nodeId: follower }, losses: undefined });
+});
+
+test('logged failover: a comparison that the follower cannot answer ends the chain', (t) => {
+  const cluster = new LoggedCluster();
+  const { chain, source } = cluster.log;
+  cluster.reportSource({ question: 1, ...(source?.setup && { setup: source.setup }) });
+  t.deepEqual(cluster.log.chain, chain);
+  cluster.lose(cluster.follower);
+  t.not(cluster.log.chain?.id, chain?.id);
 });

@@ -69,6 +69,7 @@ export class LoggedCluster extends OperatedCluster {
               password: 'x',
               dataPath: '/data',
               volumes: ['data', 'wal'],
+              logPlace: { volume: 'data', subpath: 'pg_wal' },
             },
           }
         : { isClean: true }),
