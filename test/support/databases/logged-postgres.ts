@@ -58,7 +58,7 @@ export class LoggedPostgres {
     mkdirSync(this.folder, { recursive: true });
     const project = { name: 'shop', services: { db }, volumes: { data: { labels } } };
     writeFileSync(join(this.folder, 'compose.yaml'), JSON.stringify(project));
-    await this.shoal('deploy', '--yes');
+    await this.shoal('deploy', '--yes', '--accept', 'database-port:db');
     await waitFor('the database has its table', () => queryAt(this.url, CREATE_ROWS));
   }
 
