@@ -1,25 +1,12 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, rmSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { METRICS_PORT, stopDaemon } from '#deploy/local/daemon.ts';
+import { METRICS_PORT } from '#deploy/local/daemon.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSmallDisk } from '#test/support/e2e/small-disk.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
-
-/** Moves the data root of a node to a small file system of its own. */
-async function withSmallDisk(cluster: E2eCluster, name: string): Promise<AsyncDisposable> {
-  const [node, saved] = [cluster.node(name), join(cluster.folder, name)];
-  await cluster.stop(name);
-  cpSync(node.dataRoot, saved, { recursive: true });
-  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=200m', 'tmpfs', node.dataRoot]);
-  cpSync(saved, node.dataRoot, { recursive: true });
-  await cluster.start(name);
-  return {
-    [Symbol.asyncDispose]: () =>
-      stopDaemon(node).finally(() => execFileSync('umount', ['--lazy', node.dataRoot])),
-  };
-}
 
 /** Takes all space, also what has become free since the last call. */
 function fill(cluster: E2eCluster, name: string): void {

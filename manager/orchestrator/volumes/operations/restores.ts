@@ -9,12 +9,12 @@ import type { BackupChoice, Volume, WriteLoss } from '#proto/types/volumes/volum
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { uidPrefixOf } from '../unused.ts';
-import { asGroup, firstStepOfRestore, whyNoRepository } from './begin.ts';
+import { asGroup, firstStepOfRestore, peersOf, whyNoRepository } from './begin.ts';
 import { groupOf } from './group.ts';
 import { findLoss } from './losses.ts';
 import { lossOf, whyNoTarget } from './nodes.ts';
 import type { OperationContext } from './operation.ts';
-import { begun, nextGeneration, nextOperationId, put } from './operation.ts';
+import { begun, isOperating, nextGeneration, nextOperationId, put, withdrawn } from './operation.ts';
 import type { Started } from './requests.ts';
 import { checkFor, findVolume, NOT_FOLLOWED, nodeForNewData, REQUESTED, started } from './requests.ts';
 import { chooseTarget } from './target.ts';
@@ -42,7 +42,10 @@ export const RESTORED_VOLUMES_MAX = 64;
 export function beginRestore(view: StoreView, request: RestoreRequest, context: OperationContext): Started {
   const { items } = request;
   checkItems(items);
-  const targets = items.map((item) => ({ item, volume: checkedTargetOf(view, item) }));
+  const targets = items.map((item) => ({
+    item,
+    volume: withoutBackup(view, checkedTargetOf(view, item), items, context.nowMs),
+  }));
   const volumes = targets.map(({ volume }) => volume);
   const id = nextOperationId(view, volumes);
   const common = {
@@ -72,6 +75,22 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
     );
   });
   return started(rows.map(put));
+}
+
+/** Withdraws the automatic backup of a database that is restored whole. One follows each restore, and must not hold up an undo. */
+function withoutBackup(
+  view: StoreView,
+  volume: Volume,
+  items: readonly RestoreItem[],
+  nowMs: number,
+): Volume {
+  if (!isOperating(volume) || volume.operation.kind !== 'backup' || !volume.operation.isAutomatic)
+    return volume;
+  const peers = peersOf(view, volume);
+  const isWhole = peers.every(({ id }) => items.some((item) => (item.as ?? item.volume) === id));
+  return isWhole && peers.some(({ log }) => log)
+    ? (withdrawn(volume, 'a restore has begun', nowMs) as Volume)
+    : volume;
 }
 
 /** All volumes of a restore take the same steps. */

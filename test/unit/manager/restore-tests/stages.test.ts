@@ -198,3 +198,26 @@ test('restore test: wrong requests and labels are refused', (t) => {
   });
   t.throws(() => checkServiceLabels(scheduled('@daily')), { message: /needs a service of a stack/ });
 });
+
+test('restored copy: keeps running, counts as no test, and takes its name', (t) => {
+  const cluster = shop();
+  cluster.begin({ As: 'shop-1402' });
+  t.is(cluster.until(), undefined);
+  t.like(cluster.row?.lastCopy, { error: undefined, volumes: ['shop_data'] });
+  cluster.tick();
+  t.deepEqual(
+    cluster.copies.map(({ id }) => cluster.running(id).length),
+    [1],
+  );
+  for (const As of ['shop-1402', 'shop', 'shop_old'])
+    t.throws(() => cluster.begin({ As }), { message: /is not available for a copy/ });
+});
+
+test('restored copy: a stack that takes the name first is neither changed nor removed', (t) => {
+  const cluster = shop();
+  cluster.begin({ As: 'blog' });
+  const id = cluster.member('blog_db', { mounts: [saved('blog_data')] });
+  cluster.until();
+  t.regex(cluster.row?.lastCopy?.error ?? '', /is not available for a copy/);
+  t.deepEqual([cluster.running(id).length, cluster.describe('blog_data').endsWith('1 ready')], [1, true]);
+});

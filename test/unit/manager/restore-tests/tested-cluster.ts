@@ -1,11 +1,10 @@
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { servicesOfStack } from '#manager/orchestrator/stacks.ts';
 import { admitted } from '#manager/projects/guard.ts';
-import { newRun, putTest } from '#manager/restore-tests/plan/requests.ts';
+import { newRun, putTest, type RunRequest } from '#manager/restore-tests/plan/requests.ts';
 import { planSchedule, testedStacksOf } from '#manager/restore-tests/plan/schedule.ts';
 import { advance } from '#manager/restore-tests/plan/stages.ts';
 import { TABLES } from '#manager/store/schema.ts';
-import type { RestoreTestRequest } from '#proto/api/restore-tests.ts';
 import { assert } from '#proto/base/assert.ts';
 import { systemRandom as random } from '#proto/base/random.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
@@ -99,7 +98,7 @@ export class TestedCluster extends OperatedCluster {
       .filter((row) => row.includes('restore-test-'));
   }
 
-  begin(request: RestoreTestRequest = {}, caller: Caller = ADMINISTRATOR, stack = 'shop'): void {
+  begin(request: RunRequest = {}, caller: Caller = ADMINISTRATOR, stack = 'shop'): void {
     const { view, nowMs } = this;
     const run = newRun({ view, stack }, request, { random, nowMs });
     const change = putTest({ ...view.restoreTests.get(stack), id: stack, run });

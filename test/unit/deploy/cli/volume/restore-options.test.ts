@@ -8,3 +8,12 @@ test('--at: takes a duration or a time, and refuses a bare number', (t) => {
   for (const text of ['2', '2027', '20260131', '1.5'])
     t.throws(() => isoTimeOf(text, nowMs), { message: /Expected a unit/ });
 });
+
+test('--at: a time of day is the last one that the local clock has shown', (t) => {
+  const local = (text: string): string => new Date(text).toISOString();
+  const nowMs = Date.parse('2026-01-31T14:30:00');
+  t.is(isoTimeOf('14:02', nowMs), local('2026-01-31T14:02:00'));
+  t.is(isoTimeOf('9:02:59', nowMs), local('2026-01-31T09:02:59'));
+  t.is(isoTimeOf('23:50', nowMs), local('2026-01-30T23:50:00'));
+  for (const text of ['24:00', '14:2', '14:02:60']) t.throws(() => isoTimeOf(text, nowMs));
+});
