@@ -19,6 +19,8 @@ import { backoffOf } from '../operations/pauses.ts';
 
 /** Each further attempt of a backup that stops the database waits for the schedule. */
 const STOPS_MAX = 3;
+/** A backup that has succeeded, and still does not count, must not be repeated without a break. */
+const REPEAT_MS_MIN = 10 * MINUTE_MS;
 
 /** Returns what the follower's node has reported of the archive of the present chain. */
 export function archiveOf(volume: VolumeRow): LogArchive | undefined {
@@ -64,8 +66,8 @@ export function hasBase(view: StoreView, volume: VolumeRow): boolean {
 
 /** Returns when the log needs a backup, whatever the schedule is; Infinity if it needs none. */
 export function baseDueAtMs(view: StoreView, volume: VolumeRow): number {
-  const { failures = 0 } = outcomeOf(volume, 'backup') ?? {};
-  const stopsInVain = failures > STOPS_MAX && backupModeOf(settingLabelsOf(view, volume)) === 'stop';
+  const last = outcomeOf(volume, 'backup');
+  const stopsInVain = (last?.failures ?? 0) > STOPS_MAX && backupModeOf(settingLabelsOf(view, volume)) === 'stop';
   // The log begins when the follower has its first file.
   const { sinceMs } = archiveOf(volume) ?? {};
   if (sinceMs === undefined || archivedPartsOf(view, volume).length === 0 || stopsInVain)
@@ -73,7 +75,8 @@ export function baseDueAtMs(view: StoreView, volume: VolumeRow): number {
   // Without a new backup, no log would ever expire.
   const neededMs = hasBase(view, volume) ? (volume.log?.lastBase?.beganAtMs ?? 0) + LOG_KEPT_MS : sinceMs;
   const backoffMs = backoffOf(view, volume, 'backup')?.untilMs;
-  return Math.max(neededMs, backoffMs ?? retryAtMs(outcomeOf(volume, 'backup'), MINUTE_MS));
+  const repeatMs = last?.isAutomatic && !last.error && last.startedAtMs >= sinceMs ? last.endedAtMs + REPEAT_MS_MIN : 0;
+  return Math.max(neededMs, repeatMs, backoffMs ?? retryAtMs(last, MINUTE_MS));
 }
 
 /** Returns the field `log` after a backup has succeeded. */
