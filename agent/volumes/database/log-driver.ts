@@ -34,6 +34,12 @@ export interface LogDriver {
     setup: LogSetup,
     address: string,
   ): Pick<Program, 'argv' | 'env'> & { readonly logPath: string; readonly secrets: readonly string[] };
+  /** Returns whether the follower reaches the position that its server has now. `run` starts a program beside the follower. */
+  catchUp(
+    setup: LogSetup,
+    address: string,
+    run: (argv: readonly string[]) => Promise<string>,
+  ): Promise<boolean>;
   /** Returns the first segment from `first` on that is missing although the log goes on. */
   gapIn(segments: readonly Segment[], first: string): string | undefined;
   /** Returns the name of the oldest segment that a replay onto the copy may need. */

@@ -2,6 +2,7 @@ import type { PlannedRestore, RangeView, RestoreWish } from '#proto/api/restores
 import { isoTime } from '#proto/base/duration.ts';
 import { invalid, refused, type ShoalError } from '#proto/base/errors.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import { withPinnedImage } from '#proto/types/specs.ts';
 import { chainOf } from '#proto/types/volumes/database-log.ts';
 import { isOfCluster } from '#proto/types/volumes/lines.ts';
 import { rangeOf, rangesOf, reaches } from '#proto/types/volumes/log-archive.ts';
@@ -131,7 +132,8 @@ function secondOf(ms: number): string {
 /** A backup is replayed with the image that has written it, which another major version could not start. */
 export function imageWarningsOf(view: StoreView, { base, volume: { name } }: BackupOfVolume): string[] {
   const { log } = view.volumes.get(name) ?? {};
-  const image = log && view.services.get(log.serviceId)?.spec.task.container.image;
+  const task = log && view.services.get(log.serviceId)?.spec.task;
+  const image = task && withPinnedImage(task).container.image;
   const [then, now] = [base?.image, image].map((each) => each?.split('@')[0]);
   if (then === undefined || now === undefined || then === now) return [];
   return [

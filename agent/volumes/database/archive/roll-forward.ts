@@ -1,9 +1,10 @@
-import { chmod, mkdir, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { isoTime } from '#proto/base/duration.ts';
-import { refused, ShoalError } from '#proto/base/errors.ts';
-import type { AssignedVolume, RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
+import { repositoryOf, tryParseReference } from '#proto/image/reference.ts';
+import type { AssignedVolume, RepositoryAccess, TaskImage } from '#proto/types/volumes/assigned.ts';
 import type { LogBase } from '#proto/types/volumes/database-log.ts';
 import { reaches } from '#proto/types/volumes/log-archive.ts';
 import type { StoredBackup, StoredBatch } from '#proto/types/volumes/stored-backup.ts';
@@ -16,7 +17,7 @@ import { type Repositories, repeatAfterPrune } from '../../backup/repositories.t
 import type { VolumeDisk } from '../../disk.ts';
 import type { StepJob, StepResult, StepRunner } from '../../step-runner.ts';
 import { segmentsIn } from '../postgres/segments.ts';
-import { LogDamageError, type ReplayJob, type ReplayResult } from '../replay/replay-log.ts';
+import { LogDamageError, type ReplayLog } from '../replay/replay-log.ts';
 
 /* The steps of a restore that applies the archived log of a database to its backup. */
 
@@ -25,7 +26,8 @@ export interface RollForwardModules {
   readonly download: StepRunner;
   readonly repositories: Pick<Repositories, 'list' | 'restore'>;
   readonly accessOf: (volume: string, signal: AbortSignal) => Promise<RepositoryAccess>;
-  readonly replay: (base: LogBase, step: StepJob, job: Omit<ReplayJob, 'server'>) => Promise<ReplayResult>;
+  readonly replay: ReplayLog;
+  readonly fetchImage: (image: TaskImage, signal: AbortSignal) => Promise<void>;
   readonly assignedVolume: (name: string) => AssignedVolume | undefined;
   readonly disk: Pick<VolumeDisk, 'stagingPaths'>;
   /** The machine's name, for messages. */
@@ -89,13 +91,37 @@ async function rollForward(
   if (fetched === null) return undefined;
   const [{ base }, untilMs] = [fetched, operation.logTarget?.untilMs];
   const folders = foldersOf(job, base, modules);
-  const { asOfMs = 0 } = await modules.replay(base, watched, {
-    ...{ folders, logPath, untilMs, signal: watched.signal },
-    dataPath: base.dataPath,
-    checksTail: true,
+  const server = { image: await imageFor(job, base, modules), mounts: base.mounts };
+  let copiedBytes = 0;
+  const { asOfMs = 0 } = await modules.replay({
+    ...{ server, folders, logPath, untilMs, dataPath: base.dataPath, checksTail: true },
+    onProgress: () => job.onProgress({ copiedBytes: ++copiedBytes, totalBytes: 0 }),
+    signal: watched.signal,
   });
   room.check();
   return untilMs ?? Math.max(fetched.untilMs, Math.floor(asOfMs));
+}
+
+/** Takes the image that has written the backup. If that is gone, the service's present one may have the same major version. */
+async function imageFor(
+  { operation, signal }: StepJob,
+  base: LogBase,
+  { fetchImage }: RollForwardModules,
+): Promise<TaskImage> {
+  const nameOf = (image: string): string | undefined => {
+    const reference = tryParseReference(image);
+    return reference && repositoryOf(reference);
+  };
+  const present = operation.images.find(({ image }) => nameOf(image) === nameOf(base.image));
+  const own = { ...present, image: base.image };
+  try {
+    await fetchImage(own, signal);
+    return own;
+  } catch (error) {
+    signal.throwIfAborted();
+    if (present !== undefined) return present;
+    throw refused(`cannot fetch the image ${base.image}, which replays the log: ${messageOf(error)}`);
+  }
 }
 
 /** Lists the repository anew for each attempt, because an upload replaces the snapshot of its batch. */
@@ -118,7 +144,7 @@ async function fetchLog(
     if (!(await segmentsIn(folder)).some(({ name }) => name === lastFile))
       throw new LogDamageError(lastFile, `is missing in snapshot ${id} of repository ${access.repository}`);
   }
-  await openToReplay(folder);
+  await syncFileSystem(folder);
   return {
     base: backup.base,
     untilMs: Math.max(batches.at(-1)?.untilMs ?? 0, backup.moment?.beganAtMs ?? 0),
@@ -136,16 +162,6 @@ function batchesFor(
   if (!reaches(backup, untilMs))
     throw refused(`the log of backup ${id} does not cover ${isoTime(untilMs)}: see "shoal backup ls"`);
   return log.slice(0, log.findIndex((batch) => batch.untilMs >= untilMs) + 1);
-}
-
-/** The replay runs as the database's user. Only root can enter the directory above. */
-async function openToReplay(folder: string): Promise<void> {
-  await chmod(folder, 0o755);
-  for (const { file, isPartial } of await segmentsIn(folder)) {
-    await chmod(join(folder, file), 0o644);
-    if (!isPartial) await rm(join(folder, `${file}.partial`), { force: true });
-  }
-  await syncFileSystem(folder);
 }
 
 /** Returns the staging directories of the restore by the names that the volumes had in the backup. */

@@ -26,6 +26,8 @@ export interface FollowerProcesses {
   stop(key: ChainKey): Promise<void>;
   /** Returns undefined if no follower runs. */
   contact(key: ChainKey): ContactSample | undefined;
+  /** Returns whether the follower has stored all that its server had committed at the time of the call. */
+  catchUp(key: ChainKey, spec: FollowerSpec, signal: AbortSignal): Promise<boolean>;
   /** Returns why the follower has failed, if it has in the last seconds. */
   recentError(key: ChainKey): Promise<string | undefined>;
 }
@@ -85,6 +87,12 @@ export class ChainKeeper implements AsyncDisposable {
 
   get hasLostServer(): boolean {
     return hasLostServer(this.#silence, this.#modules.clock.monotonicMs());
+  }
+
+  async catchUp(signal: AbortSignal): Promise<boolean> {
+    return (
+      this.#wanted !== undefined && (await this.#modules.processes.catchUp(this.#key, this.#wanted, signal))
+    );
   }
 
   report(): LogCopy | undefined {

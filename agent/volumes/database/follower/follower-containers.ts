@@ -6,6 +6,7 @@ import type { Container } from '../../../core/containers/container.ts';
 import type { CreateRequest } from '../../../core/containers/container-types.ts';
 import { readAttempts } from '../../../core/linux/net/net-stats.ts';
 import { hasAnsweredSocket } from '../../../core/linux/net/procnet.ts';
+import type { Engine } from '../../../core/open-engine.ts';
 import { accountOf, type HelperModules, helpersOf, requestOf } from '../helper-containers.ts';
 import type { LogDriver, Program } from '../log-driver.ts';
 import { wordsOf } from '../source/task-programs.ts';
@@ -17,7 +18,8 @@ import type { FollowerSpec } from './plan/duties.ts';
 
 export interface FollowerContainersModules extends HelperModules {
   readonly folders: Pick<ChainFolders, 'logPathOf'>;
-  readonly driver: Pick<LogDriver, 'follower'>;
+  readonly driver: Pick<LogDriver, 'follower' | 'catchUp'>;
+  readonly engine: HelperModules['engine'] & Pick<Engine, 'execs'>;
 }
 
 const CHAIN_LABEL = 'chain';
@@ -26,6 +28,8 @@ const SPEC_LABEL = 'spec';
 const NOBODY = { uid: 65_534, gid: 65_534 };
 /** Longer than an attempt to connect takes. */
 const RECENT_MS = 4_000;
+const CATCH_UP_MS_MAX = 20_000;
+const POSITIONS_BYTES_MAX = 4_096;
 
 /** Runs each follower as a container on a network of its server. The password is only in its memory. */
 export class FollowerContainers implements FollowerProcesses {
@@ -83,6 +87,16 @@ export class FollowerContainers implements FollowerProcesses {
     const opts = { stdout: false, stderr: true, follow: false, sinceNs, tail: 20 };
     const lines = await Array.fromAsync(containers.logs(container.id, opts), ({ data }) => `${data}`);
     return lines.length === 0 ? undefined : wordsOf([...new Set(lines)].join(' '));
+  }
+
+  async catchUp(key: ChainKey, { setup, task }: FollowerSpec, signal: AbortSignal): Promise<boolean> {
+    const { engine, driver } = this.#modules;
+    const container = this.#find(key).find(({ isRunning }) => isRunning);
+    if (container === undefined) return false;
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS_MAX)]);
+    const run = async (argv: readonly string[]): Promise<string> =>
+      (await engine.execs.runToEnd(container, argv, POSITIONS_BYTES_MAX, limited)).output;
+    return await driver.catchUp(setup, task.address, run).catch(() => false);
   }
 
   #find(key: ChainKey): Container[] {

@@ -52,6 +52,11 @@ export class Followers implements AsyncDisposable {
     return this.#keepers.get(volume)?.get(chainId)?.hasLostServer ?? false;
   }
 
+  /** See `FollowerProcesses.catchUp`. */
+  async catchUp({ volume, chainId }: ChainKey, signal: AbortSignal): Promise<boolean> {
+    return (await this.#keepers.get(volume)?.get(chainId)?.catchUp(signal)) ?? false;
+  }
+
   /** See `ChainKeeper.close`. */
   async close({ volume, chainId }: ChainKey): Promise<StoredChain | undefined> {
     return await this.#keepers.get(volume)?.get(chainId)?.close();

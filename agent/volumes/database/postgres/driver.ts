@@ -18,9 +18,12 @@ import { POSTGRES } from '../source/postgres/postgres.ts';
 import { wordsOf } from '../source/task-programs.ts';
 import { type CopyFacts, isPastLog, judgeCopy, judgeLog, type Stretch, type Verdict } from './plan/check.ts';
 import { type Control, formatTime, parseControl, parseWalk, type Walk } from './plan/outputs.ts';
-import { formatPosition, gapIn, segmentAt, startOf, timelineOf } from './plan/positions.ts';
+import { formatPosition, gapIn, parsePosition, segmentAt, startOf, timelineOf } from './plan/positions.ts';
 import * as scripts from './scripts.ts';
 import { dataBytesIn, lengthAt, readableFilesIn, segmentsIn } from './segments.ts';
+
+/** Under load, the follower is a few milliseconds behind. Each attempt takes longer than that. */
+const CATCH_UP_ATTEMPTS_MAX = 10;
 
 export function postgresDriver(run: RunProgram): LogDriver {
   return {
@@ -30,6 +33,19 @@ export function postgresDriver(run: RunProgram): LogDriver {
       logPath: scripts.LOG_PATH,
       secrets: [`PGPASSWORD=${password}`],
     }),
+    async catchUp({ chainId, port }, address, runBeside) {
+      let wanted: bigint | undefined;
+      for (let attempt = 0; attempt < CATCH_UP_ATTEMPTS_MAX; attempt++) {
+        const output = await runBeside(scripts.positionsCommand(chainId, address, port));
+        const [server, follower] = (output.match(/(?<=\|)[0-9A-F]+\/[0-9A-F]+(?=\|)/g) ?? []).map(
+          parsePosition,
+        );
+        wanted ??= server;
+        if (wanted === undefined || follower === undefined) return false;
+        if (follower >= wanted) return true;
+      }
+      return false;
+    },
     gapIn: (segments, first) =>
       gapIn(
         segments,

@@ -32,6 +32,13 @@ export function followCommand(chainId: string, address: string, port: number): s
   return shell(FOLLOW, ...options, ...places);
 }
 
+/** Prints the server's position, and that up to which the follower has synced its files. */
+export function positionsCommand(chainId: string, address: string, port: number): string[] {
+  const connection = `host=${address} port=${port} user=${ROLE} replication=true connect_timeout=2`;
+  const commands = ['IDENTIFY_SYSTEM', `READ_REPLICATION_SLOT ${slotOf(chainId)}`];
+  return ['psql', '-XAtw', ...commands.map((command) => `--command=${command}`), connection];
+}
+
 /** Arguments: directory, start position, first and last segment, target time. Without a last segment, pg_waldump waits 5 s for more. */
 const WALK = `
 walk() {

@@ -10,8 +10,7 @@ import type { TaskShell } from '#agent/volumes/backup/command.ts';
 import { loadMarksOn } from '#agent/volumes/backup/load-marks.ts';
 import { Loads } from '#agent/volumes/backup/loads.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
-import { restoreRunner, withAsides } from '#agent/volumes/backup/restore.ts';
-import { rollForwardRunners } from '#agent/volumes/database/archive/roll-forward.ts';
+import type { LogArchives } from '#agent/volumes/database/archive/log-archives.ts';
 import { ChainFolders } from '#agent/volumes/database/follower/chain-folders.ts';
 import { failoverRunners } from '#agent/volumes/database/replay/failover-steps.ts';
 import { engineSources } from '#agent/volumes/database/source/engine-sources.ts';
@@ -21,7 +20,7 @@ import type { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import { Pauses, type PausesModules } from '#agent/volumes/pauses.ts';
 import { boundContainersOf } from '#agent/volumes/plan/command-task.ts';
-import type { StepRunners } from '#agent/volumes/step-run.ts';
+import type { StepModules, StepRunners } from '#agent/volumes/step-run.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -34,6 +33,7 @@ import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { commandTaskOf } from '#proto/types/volumes/rules.ts';
 import type { Machine } from '../../machine.ts';
 import { openFollowers } from './followers.ts';
+import { restoreRunners } from './restores.ts';
 import { withRunning } from './running.ts';
 import { openTransfer } from './transfer.ts';
 
@@ -86,8 +86,10 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   const loads: Loads = loadsOf(disk, () => volumes, modules);
   const onChange = (): void => volumes.announce();
   const folders = new ChainFolders(machine.engine.modules.volumes.folders);
-  const { followers, driver } = openFollowers({ machine, folders, disk, onChange, clock, log });
-  stack.use(followers);
+  const shared = { ...backups, machine, repositories, folders, disk, onChange, log, hostname: opts.hostname };
+  const { followers, archives, driver } = stack.use(openFollowers(shared));
+  const fetchImage = imageFetcherOf(opts, machine);
+  const assignedVolume = (name: string): AssignedVolume | undefined => volumes.assigned?.volumes.get(name);
   const runners: StepRunners = {
     ...backupRunners(backups),
     receive: transfer.move,
@@ -100,10 +102,10 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
       ...{ followers, folders, driver, disk, clock, log, waitOut: leases.waitOut },
       forgetListings: (name) => disk.forgetStandbyListings(name),
     }),
-    ...restoreRunners({ ...backups, repositories, disk, hostname: opts.hostname }, () => volumes),
+    ...restoreRunners({ ...shared, fetchImage, assignedVolume, replay: driver.replay }),
     load: loads.run,
   };
-  stack.use(offerRepositories(modules));
+  stack.use(offerRepositories(modules, archives));
   stack.use(shareConnections(modules));
   const sources = stack.use(
     new LogSources({ ...engineSources(machine.engine, disk), disk, onChange, clock, random, log }),
@@ -116,9 +118,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
         const report = { volumes: reported.map((each) => reportedVolume.toWire(each)) };
         await callManager(signal, (client, callOpts) => client.report(report, callOpts));
       },
-      fetchImage: async ({ image, registryAuth }, signal) => {
-        if (opts.executor === 'container') await machine.images.ensure(image, registryAuth, signal);
-      },
+      fetchImage,
       stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
     }),
   );
@@ -132,23 +132,9 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   return { volumes, gate, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
-function restoreRunners(
-  modules: BackupModules & {
-    readonly repositories: Repositories;
-    readonly disk: EngineDisk;
-    readonly hostname: string;
-  },
-  volumes: () => NodeVolumes,
-): Pick<StepRunners, 'download' | 'download-base' | 'roll-forward'> {
-  const download = restoreRunner(modules);
-  return {
-    download: withAsides(download, modules),
-    ...rollForwardRunners({
-      ...modules,
-      download,
-      assignedVolume: (name) => volumes().assigned?.volumes.get(name),
-      replay: () => Promise.reject(new Error('this node cannot replay a log')),
-    }),
+function imageFetcherOf({ executor }: VolumesOpts, { images }: Machine): StepModules['fetchImage'] {
+  return async ({ image, registryAuth }, signal) => {
+    if (executor === 'container') await images.ensure(image, registryAuth, signal);
   };
 }
 
@@ -184,14 +170,17 @@ function shareConnections(modules: VolumesModules): AsyncDisposable {
   });
 }
 
-/** Lets managers try a repository from this node, until the result is disposed of. */
-function offerRepositories({ peerServer, repositories }: VolumesModules): Disposable {
+/** Lets managers try a repository from this node, and have it upload a log, until the result is disposed of. */
+function offerRepositories({ peerServer, repositories }: VolumesModules, archives: LogArchives): Disposable {
   const service: Implementation<'NodeBackups'> = {
     async tryRepository(access, { signal }) {
       await repositories.tryOut(repositoryAccess.fromWire(access), signal);
       return {};
     },
-    archiveLog: () => Promise.reject(new Error('this node cannot archive a log')),
+    async archiveLog({ volume }) {
+      await archives.upload(volume);
+      return {};
+    },
   };
   peerServer.add('NodeBackups', 'manager', service);
   return { [Symbol.dispose]: () => peerServer.remove('NodeBackups') };

@@ -64,7 +64,10 @@ export function withoutProgress(operation: VolumeOperation): OperationBase & Ope
   return rest;
 }
 
-function imagesOf({ services }: StoreView, { users }: Volume): TaskImage[] {
+/** A log is replayed with the image of its database, also into a new volume. */
+function imagesOf({ services, volumes }: StoreView, volume: Volume): TaskImage[] {
+  const { logTarget, restoreFrom } = volume.operation ?? {};
+  const { users } = (logTarget?.database === volume.id && volumes.get(restoreFrom?.volume ?? '')) || volume;
   return users.flatMap(({ serviceId, isBound }) => (isBound && imageOf(services.get(serviceId))) || []);
 }
 

@@ -1,4 +1,5 @@
 import { MINUTE_MS } from '#proto/base/duration.ts';
+import { withPinnedImage } from '#proto/types/specs.ts';
 import {
   chainOf,
   type LogArchive,
@@ -51,7 +52,7 @@ export function logBaseOf(view: StoreView, volume: Volume, group: readonly Volum
       target,
       ...(subpath && { subpath }),
     }));
-  const { image } = (view.revision(service.id, specVersion) ?? service.spec).task.container;
+  const { image } = withPinnedImage((view.revision(service.id, specVersion) ?? service.spec).task).container;
   return { kind: log.kind, chainId: setup.chainId, image, dataPath: setup.dataPath, mounts };
 }
 
@@ -67,7 +68,8 @@ export function hasBase(view: StoreView, volume: VolumeRow): boolean {
 /** Returns when the log needs a backup, whatever the schedule is; Infinity if it needs none. */
 export function baseDueAtMs(view: StoreView, volume: VolumeRow): number {
   const last = outcomeOf(volume, 'backup');
-  const stopsInVain = (last?.failures ?? 0) > STOPS_MAX && backupModeOf(settingLabelsOf(view, volume)) === 'stop';
+  const stopsInVain =
+    (last?.failures ?? 0) > STOPS_MAX && backupModeOf(settingLabelsOf(view, volume)) === 'stop';
   // The log begins when the follower has its first file.
   const { sinceMs } = archiveOf(volume) ?? {};
   if (sinceMs === undefined || archivedPartsOf(view, volume).length === 0 || stopsInVain)
@@ -75,7 +77,8 @@ export function baseDueAtMs(view: StoreView, volume: VolumeRow): number {
   // Without a new backup, no log would ever expire.
   const neededMs = hasBase(view, volume) ? (volume.log?.lastBase?.beganAtMs ?? 0) + LOG_KEPT_MS : sinceMs;
   const backoffMs = backoffOf(view, volume, 'backup')?.untilMs;
-  const repeatMs = last?.isAutomatic && !last.error && last.startedAtMs >= sinceMs ? last.endedAtMs + REPEAT_MS_MIN : 0;
+  const repeatMs =
+    last?.isAutomatic && !last.error && last.startedAtMs >= sinceMs ? last.endedAtMs + REPEAT_MS_MIN : 0;
   return Math.max(neededMs, repeatMs, backoffMs ?? retryAtMs(last, MINUTE_MS));
 }
 
