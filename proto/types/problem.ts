@@ -36,6 +36,7 @@ export const PROBLEM_KINDS = [
   'pause-long',
   'backup-failed',
   'backup-overdue',
+  'archive-stalled',
   'backup-damaged',
   'backup-exposed',
   'restore-failed',

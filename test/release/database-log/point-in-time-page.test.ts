@@ -30,19 +30,19 @@ test.serial('point in time: a deletion is looked at in a copy, taken back, and t
     await follow(shop, 'See what can be restored');
 
     await follow(shop, 'Look at the past in a copy', atMs);
-    assertOrdersAt(await shop.orderIds('shop-1402'), orders, atMs);
+    assertOrdersAt(await shop.orderIds('shop-before'), orders, atMs);
     const insert = "INSERT INTO orders (note) VALUES ('copy') RETURNING note";
     t.regex(
-      await cluster.shoal('m1', ['exec', 'shop-1402_db', 'psql', '-U', 'postgres', '-Atc', insert]),
+      await cluster.shoal('m1', ['exec', 'shop-before_db', 'psql', '-U', 'postgres', '-Atc', insert]),
       /^copy/,
     );
     t.deepEqual(await shop.orderIds(), [1]);
     t.regex(
-      await shop.shoal(`backup restore shop --at ${secondOf(atMs)} --as shop-1402`, 1),
+      await shop.shoal(`backup restore shop --at ${secondOf(atMs)} --as shop-before`, 1),
       /not available/,
     );
-    await shop.shoal('stack rm --volumes --yes shop-1402');
-    await waitFor('the copy is gone', async () => !(await shop.shoal('volume ls')).includes('shop-1402'));
+    await shop.shoal('stack rm --volumes --yes shop-before');
+    await waitFor('the copy is gone', async () => !(await shop.shoal('volume ls')).includes('shop-before'));
 
     const check = 'test "$(PGPASSWORD=secret psql -h db -U postgres -Atc "SELECT count(*) FROM orders")" = 1';
     t.regex(await cluster.shoal('m1', ['backup', 'test', 'shop', '--check', check]), /can be restored/);

@@ -10,7 +10,15 @@ import type { Course } from '#proto/types/volumes/steps.ts';
 import { COURSES } from '#proto/types/volumes/steps.ts';
 import type * as types from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
-import { anyDatabaseLog, anyLogCopy, anyLogReplay, anyLogServer, anyLogSource } from './database-log.ts';
+import {
+  anyDatabaseLog,
+  anyLogBase,
+  anyLogCopy,
+  anyLogReplay,
+  anyLogServer,
+  anyLogSource,
+  anyLogTarget,
+} from './database-log.ts';
 import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uint32 } from './specs.ts';
 
 /* Random volumes: as they are stored, as nodes get them, and as nodes report them. */
@@ -155,6 +163,8 @@ const work = fc.oneof(
   workOf('failover', { standby, replay: anyLogReplay }, 'replayedFailover'),
   workOf('restore', { restoreFrom }),
   workOf('restore', { restoreFrom, load }, 'loadDump'),
+  workOf('backup', { pausesWith, base: anyLogBase }, 'pausedBackup'),
+  workOf('restore', { restoreFrom, logTarget: anyLogTarget }, 'replayedRestore'),
   workOf('reset'),
   workOf('remove'),
   workOf('remove', { sparesData: fc.constant(true) }, 'removeCopies'),

@@ -7,6 +7,7 @@ import { drainStateOf } from '../../../orchestrator/nodes/drain.ts';
 import { ServiceState } from '../../../orchestrator/service-state.ts';
 import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { usageCount } from '../../../orchestrator/volumes/promises/usage.ts';
+import { archiveProblemOf } from './archives.ts';
 import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
 import { logProblemOf } from './database-logs.ts';
@@ -81,6 +82,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...(yield* failoverProblems(counted)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
     ...[...view.volumes.all()].flatMap((volume) => pauseProblemOf(context, volume) ?? []),
+    ...[...view.volumes.all()].flatMap((volume) => archiveProblemOf(context, volume) ?? []),
     ...missingBackupProblems(context),
     ...exposedBackupProblems(context),
     ...repositoryProblems(context),
