@@ -259,21 +259,21 @@ function obstacleTests(build: PostgresBuild): void {
         ],
         [
           [
-            'COPY (SELECT 1) TO PROGRAM $$echo "nonsense = 1" >>postgresql.conf$$',
-            'COPY (SELECT 1) TO PROGRAM $$sed -i /^nonsense/d postgresql.conf$$',
+            'COPY (SELECT WHERE false) TO PROGRAM $$echo "nonsense = 1" >>postgresql.conf$$',
+            'COPY (SELECT WHERE false) TO PROGRAM $$sed -i /^nonsense/d postgresql.conf$$',
           ],
-          /configuration has an error.*nonsense|configuration has an error.*line/,
+          /configuration has an error.*postgresql.conf, line \d+/,
         ],
         [
           [
-            'COPY (SELECT 1) TO PROGRAM $$echo nonsense >>pg_hba.conf$$',
-            'COPY (SELECT 1) TO PROGRAM $$sed -i /^nonsense/d pg_hba.conf$$',
+            'COPY (SELECT WHERE false) TO PROGRAM $$echo nonsense >>pg_hba.conf$$',
+            'COPY (SELECT WHERE false) TO PROGRAM $$sed -i /^nonsense/d pg_hba.conf$$',
           ],
           /pg_hba.conf has an error/,
         ],
         [
           [
-            "COPY (SELECT 1) TO PROGRAM 'mkdir /tmp/space'",
+            "COPY (SELECT WHERE false) TO PROGRAM 'mkdir /tmp/space'",
             "CREATE TABLESPACE s LOCATION '/tmp/space'",
             'DROP TABLESPACE s',
           ],
