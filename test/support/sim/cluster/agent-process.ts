@@ -114,10 +114,14 @@ function startVolumes(
 ): { volumes: NodeVolumes; gate: VolumeGate; leases: Leases } {
   const [disk, leases] = [diskFor(node, modules), startLeases(node, modules, manager)];
   const callManager = managerCalls('Volumes', { ...modules, manager });
+  const onChange = (): void => volumes.announce();
+  const databases = node.databases?.open({ ...modules, disk, onChange, waitOut: leases.waitOut });
+  const runners = simulatedRunners(node, { ...modules, disk, leases, volumes: () => volumes });
   const volumes: NodeVolumes = new NodeVolumes({
     ...modules,
+    ...databases,
     disk,
-    runners: simulatedRunners(node, { ...modules, disk, leases, volumes: () => volumes }),
+    runners: { ...runners, ...databases?.runners },
     send: async (reported, signal) => {
       const report = { volumes: reported.map((each) => reportedVolume.toWire(each)) };
       await callManager(signal, (client, opts) => client.report(report, opts));
@@ -125,7 +129,7 @@ function startVolumes(
     fetchImage: async () => undefined,
     stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
   });
-  const gate = new VolumeGate({ volumes });
+  const gate = new VolumeGate({ volumes, ...databases });
   node.volumes = volumes;
   return { volumes, gate, leases };
 }

@@ -9,6 +9,7 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type NodeAvailability, taskStateName } from '#proto/types/states.ts';
 import { checkingControllers } from '../checks/controller-errors.ts';
 import { watchLeaderShortcuts } from '../checks/leader-shortcuts.ts';
+import { SimDatabases } from '../databases/machine.ts';
 import { SimGroup } from '../group/group.ts';
 import type { ProcessState, SimManager, SmallEntries } from '../group/manager.ts';
 import type { SimMemory } from '../memory/sim-memory.ts';
@@ -34,6 +35,7 @@ export interface ClusterOpts {
   readonly smallEntries?: SmallEntries | undefined;
   /** If absent, all nodes have the same size and measure nothing. */
   readonly memory?: SimMemory | undefined;
+  readonly hasDatabases?: boolean;
   /** Called with a line of text for each event. */
   readonly tell?: ((line: string) => void) | undefined;
 }
@@ -65,9 +67,11 @@ export class SimCluster {
   readonly #tell: ((line: string) => void) | undefined;
   readonly #planes = new WeakMap<ProcessState, ControlPlane>();
   readonly #clocks = new WeakMap<Owner, SkewedClock>();
+  readonly #hasDatabases: boolean;
   #workersMade = 0;
 
-  private constructor({ managers, seed = 1, tell, smallEntries, memory }: ClusterOpts) {
+  private constructor({ managers, seed = 1, tell, smallEntries, memory, hasDatabases }: ClusterOpts) {
+    this.#hasDatabases = hasDatabases === true;
     this.#memory = memory;
     this.random = seededRandom(seed);
     this.#tell = tell;
@@ -346,6 +350,7 @@ export class SimCluster {
   }
 
   #startAgent(node: SimNode, owner: Owner, clock: SkewedClock): void {
+    if (this.#hasDatabases) node.databases ??= new SimDatabases(node);
     node.daemon = owner;
     this.#clocks.set(owner, clock);
     node.isOff = false;

@@ -10,6 +10,7 @@ import type { Absence } from '#proto/types/conditions.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
+import type { SimDatabases } from '../databases/machine.ts';
 import type { SimManager } from '../group/manager.ts';
 import { type Owner, type SimTime, SkewedClock } from '../time.ts';
 import { SimKernel } from '../volumes/kernel.ts';
@@ -27,6 +28,8 @@ export class SimNode {
   readonly records = new Map<TaskId, TaskRecord>();
   readonly disk = new MemoryDisk();
   readonly kernel: SimKernel;
+  /** Present if its volumes hold databases, which the ledger does not follow. */
+  databases: SimDatabases | undefined;
   managers: readonly KnownManager[] = [];
   /** Its address for packets of containers. A daemon reports the one that the machine has at its start. */
   address: string;
@@ -89,6 +92,7 @@ export class SimNode {
 
   losePower(): void {
     this.endKeeper();
+    this.databases?.losePower();
     this.isOff = true;
     this.boots += 1;
     this.executor.endAll({ code: KILLED });

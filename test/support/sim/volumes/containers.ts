@@ -29,9 +29,10 @@ export async function startWithVolumes(
       ...{ isFrozen: () => node.kernel.isFrozen(task.id), isSilent: () => node.kernel.isSilent(task.id) },
       ...{ taskId: task.id, service: revision.serviceName, node: node.name },
     };
-    ledger.started(writer);
+    if (node.databases) node.databases.start(task, stamp?.generation ?? 0);
+    else ledger.started(writer);
     void controller.wait(NEVER).then(() => {
-      ledger.ended(writer);
+      if (!node.databases) ledger.ended(writer);
       disk.setContainers(volume, others());
     });
   }
