@@ -11,10 +11,13 @@ const LIMITS = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 256 };
 
 /** Runs `summarize` in a thread of its own, which ends when the signal aborts. */
 export function summarizeInThread(job: SummaryJob, signal: AbortSignal): Promise<AccessSummary> {
+  // A decoded message inherits its empty fields, which a copy for the thread would lack.
+  const { allServices, serviceIds, host, sinceMs, untilMs, byPath } = job.request;
+  const request = { allServices, serviceIds, host, sinceMs, untilMs, byPath };
   return threads.run(async () => {
     await using worker = new Worker(new URL('./worker.ts', import.meta.url), {
       name: 'shoal-requests',
-      workerData: job,
+      workerData: { ...job, request } satisfies SummaryJob,
       resourceLimits: LIMITS,
     });
     // An error after the signal has aborted must not end the daemon.

@@ -40,7 +40,7 @@ async function summaryOf(
           join(folder, `access.log${number ? `.${number}` : ''}`),
           `damaged\n${lines.map(recordOf).join('')}cut`,
         );
-      return await accessLogService({ folder, hostname: 'n' }).summarize(request, info);
+      return await accessLogService({ folder, hostname: 'n' }).summarize(Object.create(request), info);
     },
   });
   await using opened = await openTestStoreWith(Object.keys(logs).map((name) => nodeReady(name)));
