@@ -105,6 +105,7 @@ export const PARTS: readonly Part[] = [
   { name: 'dns', files: ['release/dns/*'] },
   { name: 'misbehaviour', files: ['release/misbehaviour'], prepare: [fetchProxies] },
   { name: 'access', files: ['release/{access/*,access-port,console,observe/*}'] },
+  { name: 'console', files: ['release/console/*'], prepare: [fetchStorageServers] },
   { name: 'task-sockets', files: ['release/task-sockets'], prepare: [fetchTraefik] },
   {
     name: 'recipes',
