@@ -4,6 +4,7 @@ import { PEERS } from '../bench/ingress/proxies.ts';
 import { DOCKERD } from '../bench/peers/dockerd.ts';
 import { findPeer, installPeer } from '../bench/peers/peer.ts';
 import { fetchDataArchives } from '../support/databases/archives.ts';
+import { fetchPostgresImages } from '../support/databases/postgres-images.ts';
 import { prepareReleaseFiles } from '../support/debian/release-files.ts';
 import { fetchServerRoots } from '../support/debian/root-folder.ts';
 import { fetchGalleryPackages } from '../support/gallery/recipes.ts';
@@ -85,6 +86,7 @@ export const PARTS: readonly Part[] = [
   { name: 'databases', files: ['release/databases'] },
   { name: 'copies', files: ['release/data/copies'], prepare: [fetchDataArchives] },
   { name: 'restore-tests', files: ['release/data/restore-tests*'], ...GALLERY },
+  { name: 'database-log', files: ['release/database-log/*'], prepare: [fetchPostgresImages] },
   { name: 'migrations', files: ['release/data/migrations'] },
   { name: 'failover', files: ['release/data/failover'] },
   { name: 'replicated', files: ['release/data/{replicated,whole-cluster}'], prepare: [fetchDataArchives] },

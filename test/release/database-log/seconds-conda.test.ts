@@ -1,12 +1,5 @@
 import test from 'ava';
-import { restoreFaultyLogs, restoreRandomSeconds } from '#test/support/databases/archive-scenes.ts';
+import { restoreRandomSeconds } from '#test/support/databases/archive-scenes.ts';
 
-test.serial(
-  'archive (conda): a restore to a random second, also before a failover, has the rows confirmed by then',
-  (t) => restoreRandomSeconds(t, 'conda'),
-);
-
-test.serial(
-  'archive (conda): a missing or damaged segment fails the restore with its name, and changes nothing',
-  (t) => restoreFaultyLogs(t, 'conda'),
-);
+test('archive (conda): a restore to a random second, also before a failover, has the rows confirmed by then', (t) =>
+  restoreRandomSeconds(t, 'conda'));

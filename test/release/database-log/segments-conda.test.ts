@@ -1,0 +1,5 @@
+import test from 'ava';
+import { restoreFaultyLogs } from '#test/support/databases/archive-scenes.ts';
+
+test('archive (conda): a missing or damaged segment fails the restore with its name, and changes nothing', (t) =>
+  restoreFaultyLogs(t, 'conda'));
