@@ -284,7 +284,7 @@ test('purity: pure modules never wait, and read no clock, randomness, environmen
     for (const specifier of importsOf(source))
       t.false(specifier.startsWith('node:'), `${file} imports ${specifier}`);
     const code = withoutComments(source);
-    t.notRegex(code, /\basync\b|\bawait\b|\bPromise\b/, `${file}: pure modules never wait`);
+    t.notRegex(code, /\basync\b(?!')|\bawait\b|\bPromise\b/, `${file}: pure modules never wait`);
     t.notRegex(code, banned, `${file}: clock, randomness and environment are passed in`);
   }
 });

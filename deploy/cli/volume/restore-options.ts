@@ -3,7 +3,7 @@ import { unixSecondsOf } from '../logs/log-stream.ts';
 
 export function atOption(): Option {
   const help =
-    'go back to this time: 14:02, 2h, 3d, or 2026-01-31T13:00:00Z. A database with an archived log returns to that second, other volumes to their last backup before it';
+    'return to this time: 14:02, 2h, 3d, or 2026-01-31T13:00:00Z. A database with an archived log returns to that second, other volumes to their last backup before it';
   return new Option('--at <time>', help).argParser((text) => isoTimeOf(text, Date.now()));
 }
 

@@ -17,7 +17,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   max_replication_slots: { isBad: (value) => value === '0', effect: 'it could keep no log for the follower' },
   fsync: { isBad: (value) => OFF.includes(value), effect: 'commits could be lost', isOfStandby: true },
   synchronous_commit: {
-    isBad: (value) => [...OFF, 'local', 'remote_apply'].includes(value),
+    isBad: (value) => [...OFF, 'local', 'remote_write', 'remote_apply'].includes(value),
     effect: 'commits would not wait for the standby node, or wait for ever',
     isOfStandby: true,
   },

@@ -88,7 +88,7 @@ export function protectedVolumesOf({ view, stack }: Original): string[] {
 }
 
 /** Returns what a run restores. A test replays all log of its databases. */
-export function wishOf(Stack: string, { isKept, untilMs }: TestRun): RestoreWish {
+function wishOf(Stack: string, { isKept, untilMs }: TestRun): RestoreWish {
   if (!isKept) return { Stack, WholeLog: true };
   return { Stack, ...(untilMs !== undefined && { At: isoTime(untilMs) }) };
 }

@@ -42,7 +42,7 @@ export function stackBackups(view: StoreView, Stack: string, catalog: Catalog): 
   return { Moments: stackMoments(view, Stack, catalog), ...(Ranges.length > 0 && { Ranges }) };
 }
 
-export function stackMoments(view: StoreView, Stack: string, catalog: Catalog): MomentView[] {
+function stackMoments(view: StoreView, Stack: string, catalog: Catalog): MomentView[] {
   const { sets, wanted } = candidatesOf(view, { Stack }, catalog);
   return momentsOf(sets, wanted, MOMENTS_MAX).map((moment) => ({
     At: timestamp(moment.atMs),

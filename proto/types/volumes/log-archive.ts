@@ -78,7 +78,7 @@ function maybeDecode(text = ''): string | undefined {
 }
 
 /** Returns the last snapshot of each batch. It has all that the earlier ones have. */
-export function currentOf(batches: readonly StoredBatch[]): StoredBatch[] {
+function currentOf(batches: readonly StoredBatch[]): StoredBatch[] {
   const keyOf = ({ clusterId, volume, chainId, number }: StoredBatch): string =>
     [clusterId, volume, chainId, number].join();
   // A clock may have gone back between two uploads.

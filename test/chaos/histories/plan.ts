@@ -1,9 +1,14 @@
 import { randomInt, seededRandom } from '#proto/base/random.ts';
-import { type ClaimFaults, drawPostgresPlan } from './postgres-plan.ts';
+import type { Draw, Role } from './draws.ts';
+import { type ClaimFaults, drawClaimFaults } from './postgres-plan.ts';
+
+export type { Role };
 
 /** The multiples of this number are the seeds of PostgreSQL's histories. */
 export const POSTGRES_EVERY = 4;
 const ACTIONS = 8;
+/** Each of these waits for "no loss". */
+const POSTGRES_ACTIONS = 3;
 /** An action that takes a server away may take over a minute. */
 const SLOW_ACTIONS_MAX = 2;
 
@@ -21,9 +26,6 @@ export interface Project {
   readonly hasMigration: boolean;
   readonly mayUseManager: boolean;
 }
-
-/** The node with the data, another worker, or the manager. */
-export type Role = 'data' | 'other' | 'manager';
 
 export interface Outage {
   readonly kind: 'shutdown' | 'stopped-daemon' | 'frozen-daemon' | 'power-cut' | 'dead-disk' | 'rejoin';
@@ -94,13 +96,11 @@ export interface Plan {
   readonly actions: readonly Action[];
 }
 
-export type Draw = <const T>(...values: readonly T[]) => T;
-
 /** Returns the same project and actions for the same seed. */
 export function planOf(seed: number): Plan {
   const random = seededRandom(seed);
   const draw: Draw = (...values) => values[randomInt(random, values.length)] as (typeof values)[number];
-  if (seed % POSTGRES_EVERY === 0) return drawPostgresPlan(draw, (project) => drawForPostgres(draw, project));
+  if (seed % POSTGRES_EVERY === 0) return drawPostgresPlan(draw);
   const project = drawProject(draw);
   const last: Action[] = randomInt(random, 6) === 0 ? [drawDrill(draw), { kind: 'disaster' }] : [];
   const actions: Action[] = project.policy === 'restore' || last.length > 0 ? [{ kind: 'backup' }] : [];
@@ -117,6 +117,20 @@ export function planOf(seed: number): Plan {
     else actions.push(action);
   }
   return { project, actions: [...actions, ...last] };
+}
+
+function drawPostgresPlan(draw: Draw): Plan {
+  const project: Project = {
+    ...{ isPostgres: true, data: 'named', second: 'none', labelsOn: 'data' },
+    ...{ hasInitScript: false, hasMigration: false, mayUseManager: false },
+    policy: draw('standby', 'standby', 'standby', 'manual'),
+    backup: draw('pause', 'pause', 'stop'),
+  };
+  const actions = Array.from({ length: POSTGRES_ACTIONS }, (_, at) =>
+    at === 1 ? draw(...drawForPostgres(draw, project)) : drawClaimFaults(draw),
+  );
+  const needsBackup = actions.some(({ kind }) => kind === 'restore' || kind === 'dead-disk');
+  return { project, actions: needsBackup ? [{ kind: 'backup' }, ...actions] : actions };
 }
 
 function drawProject(draw: Draw): Project {

@@ -1,8 +1,6 @@
-import type { Action, Draw, Plan, Project, Role } from './plan.ts';
+import type { Draw, Role } from './draws.ts';
 
-/* Histories of PostgreSQL with the label `shoal.volume.database`. They are short, because each action waits for "no loss". */
-
-const ACTIONS = 3;
+/* The faults of histories with the label `shoal.volume.database`. */
 
 export interface Fault {
   readonly kind: 'killed-follower' | 'frozen-follower' | 'killed-daemon' | 'power-cut' | 'cut-off';
@@ -21,22 +19,7 @@ export interface ClaimFaults {
   readonly end: 'soon' | 'late';
 }
 
-/** `others` draws the actions that other histories have, too. */
-export function drawPostgresPlan(draw: Draw, others: (project: Project) => readonly Action[]): Plan {
-  const project: Project = {
-    ...{ isPostgres: true, data: 'named', second: 'none', labelsOn: 'data' },
-    ...{ hasInitScript: false, hasMigration: false, mayUseManager: false },
-    policy: draw('standby', 'standby', 'standby', 'manual'),
-    backup: draw('pause', 'pause', 'stop'),
-  };
-  const actions = Array.from({ length: ACTIONS }, (_, at) =>
-    at === 1 ? draw(...others(project)) : drawClaimFaults(draw),
-  );
-  const needsBackup = actions.some(({ kind }) => kind === 'restore' || kind === 'dead-disk');
-  return { project, actions: needsBackup ? [{ kind: 'backup' }, ...actions] : actions };
-}
-
-function drawClaimFaults(draw: Draw): ClaimFaults {
+export function drawClaimFaults(draw: Draw): ClaimFaults {
   const targets = draw<readonly Role[]>(
     ...([['data'], ['data'], ['data'], ['other'], ['manager']] as const),
     ...([

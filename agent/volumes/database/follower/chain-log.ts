@@ -13,7 +13,7 @@ import { type ChainFacts, copyNeedOf, hasEnded, isCurrent, missingSegmentOf } fr
 import { retentionOf } from './plan/retention.ts';
 
 /** Uploads the log to the backup repository. */
-export interface ChainArchives {
+interface ChainArchives {
   assign(key: ChainKey, volume: AssignedVolume): void;
   /** Returns the name of the oldest segment that must stay; undefined if none. */
   needsFrom(key: ChainKey): string | undefined;

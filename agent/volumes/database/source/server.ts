@@ -57,7 +57,7 @@ export interface ServerProgress {
   readonly mustEnd: boolean;
 }
 
-export interface SlotProgress {
+interface SlotProgress {
   /** The end of the log on the follower's disk. */
   readonly position: number;
   /** The log that the slot keeps on the server's disk; 0 if the server needs all of it anyway. */

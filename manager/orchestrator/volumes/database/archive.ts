@@ -57,7 +57,7 @@ export function logBaseOf(view: StoreView, volume: Volume, group: readonly Volum
 }
 
 /** Whether the repository has a backup that the present log continues. */
-export function hasBase(view: StoreView, volume: VolumeRow): boolean {
+function hasBase(view: StoreView, volume: VolumeRow): boolean {
   const [{ log, lastBackup, labels }, archive] = [volume, archiveOf(volume)];
   const isThere = isAt(lastBackup, locationOf(view, labels) ?? '') && !lastBackup?.isMissing;
   if (log?.lastBase === undefined || log.lastBase.chainId !== chainOf(volume)?.id || !isThere) return false;

@@ -47,7 +47,7 @@ export function standbyMarkOf(volume: VolumeRow): WriteMark | undefined {
 }
 
 /** Returns the volume with the label of the database that this one holds a part of; possibly itself. */
-export function databaseOf(view: StoreView, volume: Volume): Volume | undefined {
+function databaseOf(view: StoreView, volume: Volume): Volume | undefined {
   const holds = (each: Volume): boolean => each.log?.source?.setup?.volumes.includes(volume.id) === true;
   if (volume.log !== undefined) return holds(volume) ? volume : undefined;
   return volume.standby && groupOf(view, volume).find(holds);

@@ -21,7 +21,7 @@ export type Retention =
   | { readonly kind: 'remove' };
 
 /** Beyond this, the archive gets a gap. pgBackRest prefers that to a full disk, too (`archive-push-queue-max`). */
-export const ARCHIVE_BACKLOG_BYTES_MAX = 4 * 2 ** 30;
+const ARCHIVE_BACKLOG_BYTES_MAX = 4 * 2 ** 30;
 
 /** Returns what stays of a chain. A log never takes more than half of the space that it could have. */
 export function retentionOf(facts: RetentionFacts): Retention {

@@ -26,7 +26,7 @@ export interface LogRecord {
  * - checksum: the record at `position` has a valid header, and wrong content.
  * - invalid: anything else; `position` is absent if pg_waldump names none.
  */
-export type WalkStop =
+type WalkStop =
   | { readonly kind: 'end' }
   | {
       readonly kind: 'unwritten' | 'checksum' | 'invalid';

@@ -41,7 +41,7 @@ export function isClaimed({ volume, record }: Omit<SourceFacts, 'view'>): boolea
 }
 
 /** Returns why the log cannot be followed, or why commits cannot be made to wait if they should. */
-export function obstacleOf(facts: SourceFacts): string | undefined {
+function obstacleOf(facts: SourceFacts): string | undefined {
   const { volume, record, view } = facts;
   const { seen, failure } = view ?? {};
   if (failure) return failureText(failure, isClaimed(facts));
