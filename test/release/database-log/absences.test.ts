@@ -5,7 +5,7 @@ import test from 'ava';
 import { runCommand } from '#deploy/local/lan.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { POSTGRES_BIN } from '#test/support/databases/databases.ts';
-import { LoggedPostgres, NO_LOSS_LABELS, queryAt, VOLUME } from '#test/support/databases/logged-postgres.ts';
+import { LoggedPostgres, queryAt, VOLUME } from '#test/support/databases/logged-postgres.ts';
 import { installPostgresImage } from '#test/support/databases/postgres-images.ts';
 import { RowWriters } from '#test/support/databases/row-writers.ts';
 import { volumeOf } from '#test/support/databases/standby-copies.ts';
@@ -15,6 +15,8 @@ import { type Lab, openLab } from '../../chaos/lab.ts';
 /* One database goes through all tests, while two clients write to it. */
 
 const SETTINGS = ['max_wal_size=32MB', 'min_wal_size=32MB'];
+/** Without automatic failover, so that a node may take its time to boot. */
+const STANDBY = { 'shoal.volume.standby': '1h' };
 const SEGMENT_BYTES = 16 * 2 ** 20;
 const LEFT_SEGMENTS = 24;
 const ADDITIONS = `SELECT slot_name FROM pg_replication_slots
@@ -35,7 +37,7 @@ test.before(async (t) => {
   t.timeout(10 * MINUTE_MS);
   lab = stack.use(await openLab({ managers: 1, workers: 2, diskSize: '2G' }));
   database = new LoggedPostgres(lab.cluster, await installPostgresImage(lab.cluster));
-  await database.deploy(NO_LOSS_LABELS, SETTINGS);
+  await database.deploy({ ...STANDBY, 'shoal.volume.database': 'postgres' }, SETTINGS);
   writers = stack.use(new RowWriters(database.url, { clients: 2, pauseMs: 100 }));
 });
 
@@ -161,18 +163,43 @@ test.serial(
 
     await lab.server(follower).powerOn();
     await database.untilNoLoss();
-    await lab.server(data).powerOff();
-    await writers.commitAfter();
-    t.is((await volumeOf(lab.cluster, VOLUME)).Node, follower);
-    await lab.server(data).powerOn();
   },
 );
+
+test.serial('after a power cut, the database continues on its node', async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  const nodes = await database.untilNoLoss();
+  await lab.server(nodes.data).powerOff();
+  await lab.server(nodes.data).powerOn();
+  await writers.commitAfter();
+  t.deepEqual(await database.untilNoLoss(), nodes);
+});
+
+test.serial('a snapshot that lacks only the last commits is outdated, and a failover loses none', async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  const { data, follower } = await database.untilNoLoss();
+  const server = lab.server(data);
+  await server.disk.takeSnapshot();
+  await database.untilNoLoss();
+  await writers.commitAfter();
+  await server.powerOff();
+  server.disk.swapWithSnapshot();
+  await server.powerOn();
+  await waitFor('the log shows the snapshot', async () => {
+    const { State, Message = '' } = await volumeOf(lab.cluster, VOLUME);
+    if (State === 'outdated' && Message.includes(`the log on ${follower} has transactions that it lacks`)) return true;
+    throw new Error(`${State}: ${Message}`);
+  });
+  await database.shoal('volume', 'failover', '--yes', VOLUME);
+  await writers.commitAfter();
+  t.like(await volumeOf(lab.cluster, VOLUME), { Node: follower, Losses: undefined });
+});
 
 test.serial('removing the label leaves no slot, role, setting or log', async (t) => {
   t.timeout(10 * MINUTE_MS);
   await database.untilNoLoss();
   t.is((await queryAt(database.url, ADDITIONS)).length, 5);
-  await database.deploy({ 'shoal.volume.on-node-loss': 'standby' }, SETTINGS);
+  await database.deploy(STANDBY, SETTINGS);
   await eventually(t, () => queryAt(database.url, ADDITIONS), []);
   const { Node = '' } = await volumeOf(lab.cluster, VOLUME);
   for (const file of ['postgresql.conf', 'postgresql.auto.conf', 'pg_hba.conf'])

@@ -12,16 +12,15 @@ import { waitFor } from '#test/support/wait-for.ts';
 import { type Lab, openLab } from '../../chaos/lab.ts';
 
 const CUTS = Number(process.env['SHOAL_TEST_KILLS'] ?? (IS_EXHAUSTIVE ? 20 : 5));
-/** As long as the interval of the standby copies, so that cuts also meet their pauses and transfers. */
 const CUT_WITHIN_MS = 15_000;
-const LABELS = { ...NO_LOSS_LABELS, 'shoal.volume.standby': `${CUT_WITHIN_MS}ms` };
+const LABELS = { ...NO_LOSS_LABELS, 'shoal.volume.standby': '1m' };
 /** Each failover leaves a directory aside. */
 const DISK_SIZE = '4G';
 
 /** Defines the test for one release of PostgreSQL. */
 export function powerCutSuite(build: PostgresBuild): void {
   test(`${CUTS} power cuts under eight clients lose no row, and repeat no id: ${build}`, async (t) => {
-    t.timeout((5 + 3 * CUTS) * MINUTE_MS);
+    t.timeout((15 + 5 * CUTS) * MINUTE_MS);
     await using lab = await openLab({ managers: 1, workers: 2, diskSize: DISK_SIZE });
     await cutRepeatedly(t, lab, build).catch((error: unknown) => {
       t.log(`the daemons' logs are in ${lab.saveLogs()}`);

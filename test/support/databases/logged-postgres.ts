@@ -16,6 +16,8 @@ export const NO_LOSS_LABELS = {
   'shoal.volume.on-node-loss': 'standby',
 };
 const PORT = 5432;
+/** A new chain needs two standby copies, one after the other. */
+const NO_LOSS_MS_MAX = 3 * PATIENCE_MS;
 
 /** Returns the address of a published PostgreSQL, for clients that notice a dead server within seconds. */
 export function postgresUrl(address: string, port = PORT): string {
@@ -77,7 +79,7 @@ export class LoggedPostgres {
       if (State === 'ready' && data && Standby?.Node && Standby.NoLoss)
         return { data, follower: Standby.Node };
       throw new Error(JSON.stringify(volume));
-    });
+    }, NO_LOSS_MS_MAX);
   }
 
   async saysNoLoss(): Promise<boolean> {
