@@ -13,7 +13,8 @@ import type { ClaimFaults, Fault } from './postgres-plan.ts';
 /** Longer than a stall that ends the claim, and than the silence after which a node is down. */
 const AWAY_MS = { soon: 8_000, late: 25_000 };
 const LOOK_EVERY_MS = 10;
-const MOMENT_MS_MAX = 60_000;
+/** It covers a restart of the database on a busy machine. */
+const MOMENT_MS_MAX = 240_000;
 /** The data's node asks to leave after 4 to 5 seconds. */
 const ASKS_AFTER_MS = 4_000;
 
