@@ -175,25 +175,29 @@ test.serial('after a power cut, the database continues on its node', async (t) =
   t.deepEqual(await database.untilNoLoss(), nodes);
 });
 
-test.serial('a snapshot that lacks only the last commits is outdated, and a failover loses none', async (t) => {
-  t.timeout(10 * MINUTE_MS);
-  const { data, follower } = await database.untilNoLoss();
-  const server = lab.server(data);
-  await server.disk.takeSnapshot();
-  await database.untilNoLoss();
-  await writers.commitAfter();
-  await server.powerOff();
-  server.disk.swapWithSnapshot();
-  await server.powerOn();
-  await waitFor('the log shows the snapshot', async () => {
-    const { State, Message = '' } = await volumeOf(lab.cluster, VOLUME);
-    if (State === 'outdated' && Message.includes(`the log on ${follower} has transactions that it lacks`)) return true;
-    throw new Error(`${State}: ${Message}`);
-  });
-  await database.shoal('volume', 'failover', '--yes', VOLUME);
-  await writers.commitAfter();
-  t.like(await volumeOf(lab.cluster, VOLUME), { Node: follower, Losses: undefined });
-});
+test.serial(
+  'a snapshot that lacks only the last commits is outdated, and a failover loses none',
+  async (t) => {
+    t.timeout(10 * MINUTE_MS);
+    const { data, follower } = await database.untilNoLoss();
+    const server = lab.server(data);
+    await server.disk.takeSnapshot();
+    await database.untilNoLoss();
+    await writers.commitAfter();
+    await server.powerOff();
+    server.disk.swapWithSnapshot();
+    await server.powerOn();
+    await waitFor('the log shows the snapshot', async () => {
+      const { State, Message = '' } = await volumeOf(lab.cluster, VOLUME);
+      if (State === 'outdated' && Message.includes(`the log on ${follower} has transactions that it lacks`))
+        return true;
+      throw new Error(`${State}: ${Message}`);
+    });
+    await database.shoal('volume', 'failover', '--yes', VOLUME);
+    await writers.commitAfter();
+    t.like(await volumeOf(lab.cluster, VOLUME), { Node: follower, Losses: undefined });
+  },
+);
 
 test.serial('removing the label leaves no slot, role, setting or log', async (t) => {
   t.timeout(10 * MINUTE_MS);

@@ -21,7 +21,8 @@ const NO_LOSS_MS_MAX = 3 * PATIENCE_MS;
 
 /** Returns the address of a published PostgreSQL, for clients that notice a dead server within seconds. */
 export function postgresUrl(address: string, port = PORT): string {
-  const limits = 'connect_timeout=2&tcp_user_timeout=3000&keepalives_idle=1&keepalives_interval=1';
+  // With a short limit for the login, eight clients that try again would keep a busy server from ever accepting one.
+  const limits = 'connect_timeout=60&tcp_user_timeout=3000&keepalives_idle=1&keepalives_interval=1';
   return `postgresql://postgres:${PASSWORD}@${address}:${port}/postgres?sslmode=disable&gssencmode=disable&${limits}`;
 }
 
@@ -73,13 +74,17 @@ export class LoggedPostgres {
 
   /** Resolves with the two nodes, once the volume says "no loss". */
   untilNoLoss(): Promise<{ readonly data: string; readonly follower: string }> {
-    return waitFor('the volume says "no loss"', async () => {
-      const volume = await volumeOf(this.#cluster, VOLUME);
-      const { Node: data, State, Standby } = volume;
-      if (State === 'ready' && data && Standby?.Node && Standby.NoLoss)
-        return { data, follower: Standby.Node };
-      throw new Error(JSON.stringify(volume));
-    }, NO_LOSS_MS_MAX);
+    return waitFor(
+      'the volume says "no loss"',
+      async () => {
+        const volume = await volumeOf(this.#cluster, VOLUME);
+        const { Node: data, State, Standby } = volume;
+        if (State === 'ready' && data && Standby?.Node && Standby.NoLoss)
+          return { data, follower: Standby.Node };
+        throw new Error(JSON.stringify(volume));
+      },
+      NO_LOSS_MS_MAX,
+    );
   }
 
   async saysNoLoss(): Promise<boolean> {
