@@ -48,6 +48,39 @@ test.serial.afterEach.always(async (t) => {
 
 test.after.always(() => stack.disposeAsync());
 
+test.serial('after a power cut, the database continues on its node', async (t) => {
+  t.timeout(10 * MINUTE_MS);
+  const nodes = await database.untilNoLoss();
+  await lab.server(nodes.data).powerOff();
+  await lab.server(nodes.data).powerOn();
+  await writers.commitAfter();
+  t.deepEqual(await database.untilNoLoss(), nodes);
+});
+
+test.serial(
+  'a snapshot that lacks only the last commits is outdated, and a failover loses none',
+  async (t) => {
+    t.timeout(10 * MINUTE_MS);
+    const { data, follower } = await database.untilNoLoss();
+    const server = lab.server(data);
+    await server.disk.takeSnapshot();
+    await database.untilNoLoss();
+    await writers.commitAfter();
+    await server.powerOff();
+    server.disk.swapWithSnapshot();
+    await server.powerOn();
+    await waitFor('the log shows the snapshot', async () => {
+      const { State, Message = '' } = await volumeOf(lab.cluster, VOLUME);
+      if (State === 'outdated' && Message.includes(`the log on ${follower} has transactions that it lacks`))
+        return true;
+      throw new Error(`${State}: ${Message}`);
+    });
+    await database.shoal('volume', 'failover', '--yes', VOLUME);
+    await writers.commitAfter();
+    t.like(await volumeOf(lab.cluster, VOLUME), { Node: follower, Losses: undefined });
+  },
+);
+
 for (const role of ['follower', 'data'] as const)
   test.serial(`commits go on while the ${role}'s daemon is stopped`, async (t) => {
     t.timeout(10 * MINUTE_MS);
@@ -129,7 +162,7 @@ test.serial('a preview starts and commits, without a follower', async (t) => {
     'postgres',
     '-qAt',
     '-c',
-    'CREATE TABLE t ()',
+    'DROP TABLE IF EXISTS t; CREATE TABLE t ()',
     '-c',
     ADDITIONS,
   ];
@@ -156,46 +189,13 @@ test.serial(
       'SELECT pg_switch_wal(), pg_sleep(1)',
       'CHECKPOINT',
     ];
-    // On a full disk, the server would end this connection.
-    await queryAt(database.url, ...Array.from({ length: 2 * LEFT_SEGMENTS }, () => segment).flat());
+    // On a full disk, the server would fail these commands.
+    for (let count = 0; count < 2 * LEFT_SEGMENTS; count++) await queryAt(database.url, ...segment);
     t.false(await database.saysNoLoss());
     rmSync(filler);
 
     await lab.server(follower).powerOn();
     await database.untilNoLoss();
-  },
-);
-
-test.serial('after a power cut, the database continues on its node', async (t) => {
-  t.timeout(10 * MINUTE_MS);
-  const nodes = await database.untilNoLoss();
-  await lab.server(nodes.data).powerOff();
-  await lab.server(nodes.data).powerOn();
-  await writers.commitAfter();
-  t.deepEqual(await database.untilNoLoss(), nodes);
-});
-
-test.serial(
-  'a snapshot that lacks only the last commits is outdated, and a failover loses none',
-  async (t) => {
-    t.timeout(10 * MINUTE_MS);
-    const { data, follower } = await database.untilNoLoss();
-    const server = lab.server(data);
-    await server.disk.takeSnapshot();
-    await database.untilNoLoss();
-    await writers.commitAfter();
-    await server.powerOff();
-    server.disk.swapWithSnapshot();
-    await server.powerOn();
-    await waitFor('the log shows the snapshot', async () => {
-      const { State, Message = '' } = await volumeOf(lab.cluster, VOLUME);
-      if (State === 'outdated' && Message.includes(`the log on ${follower} has transactions that it lacks`))
-        return true;
-      throw new Error(`${State}: ${Message}`);
-    });
-    await database.shoal('volume', 'failover', '--yes', VOLUME);
-    await writers.commitAfter();
-    t.like(await volumeOf(lab.cluster, VOLUME), { Node: follower, Losses: undefined });
   },
 );
 
