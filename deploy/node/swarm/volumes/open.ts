@@ -71,13 +71,8 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   const callManager = managerCalls('Volumes', modules);
   const authorise: NodeVolumes['source'] = (request, signal) => volumes.source(request, signal);
   const transfer = stack.use(openTransfer(opts, { ...modules, log, authorise }));
-  const pauses: Pauses = new Pauses({
-    disk,
-    clock,
-    passes: transfer.passes,
-    volumes: () => volumes,
-    freeze: freezerOf(machine.engine),
-  });
+  const freeze = freezerOf(machine.engine);
+  const pauses: Pauses = new Pauses({ disk, clock, freeze, passes: transfer.passes, volumes: () => volumes });
   const backups: BackupModules = {
     ...{ repositories, clock, localCopy: transfer.localCopy },
     accessOf: (volume, signal) => askForRepository(volume, { callManager, clock }, signal),
@@ -123,12 +118,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     }),
   );
   const gate = new VolumeGate({ volumes, loads, sources });
-  stack.use(
-    machine.engine.modules.volumes.claims.connect({
-      isCurrent: () => volumes.assigned !== undefined && modules.isConnected(),
-      announceRemoval: (name) => volumes.announceRemoval(name),
-    }),
-  );
+  stack.use(connectClaims(volumes, modules));
   return { volumes, gate, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
@@ -136,6 +126,13 @@ function imageFetcherOf({ executor }: VolumesOpts, { images }: Machine): StepMod
   return async ({ image, registryAuth }, signal) => {
     if (executor === 'container') await images.ensure(image, registryAuth, signal);
   };
+}
+
+function connectClaims(volumes: NodeVolumes, { machine, isConnected }: VolumesModules): Disposable {
+  return machine.engine.modules.volumes.claims.connect({
+    isCurrent: () => volumes.assigned !== undefined && isConnected(),
+    announceRemoval: (name) => volumes.announceRemoval(name),
+  });
 }
 
 function loadsOf(disk: EngineDisk, volumes: () => NodeVolumes, { machine, clock }: VolumesModules): Loads {

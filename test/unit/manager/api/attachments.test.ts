@@ -106,3 +106,12 @@ test('network with an attached container: cannot be removed, and is not pruned',
   t.deepEqual(body, { message: 'network back (net-back) is in use by container shell' });
   t.deepEqual((await manager.call('POST', '/networks/prune')).body, { NetworksDeleted: ['closed'] });
 });
+
+test('attach: a node that follows no database on a closed network is refused', async (t) => {
+  await using manager = await lab('10.7.0.9/24');
+  const follower = { ...request('closed'), followedVolume: 'db' };
+  await t.throwsAsync(attachmentService(manager.modules).attach(follower, callBy('w1')), {
+    message: 'node w1 does not follow a database of volume db on network closed',
+  });
+  t.is(manager.view.attachments.size, 0);
+});

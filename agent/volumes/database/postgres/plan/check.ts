@@ -109,7 +109,7 @@ function isEndOfLog(control: Control, { last }: Stretch, facts: LogFacts): boole
   if (isInLast && !checksTail) return true;
   if (kind === 'unwritten') return isInLast && dataEnd <= position;
   const writtenEnd = ((dataEnd + SECTOR_BYTES - 1n) / SECTOR_BYTES) * SECTOR_BYTES;
-  // Of a header that a sector's end has cut off, only the first 16 of 24 bytes can be there.
+  // Any other failure is a cut-off write only if the data ends within the record's header of 24 bytes.
   return writtenEnd < position + BigInt(kind === 'checksum' ? failedBytes : 24);
 }
 

@@ -30,6 +30,8 @@ export function obstacleIn(state: unknown, failed: FailedEdits): string | undefi
     Number(fieldOf(state, count)) >= Number(setting(limit));
   if (is('isInRecovery'))
     return 'the server is a replica, or in recovery: promote it, or label the volume of its primary';
+  if (textIn(state, 'ownRecords'))
+    return `the extension ${textIn(state, 'ownRecords')} writes its own kind of log records, which Shoal cannot replay: remove the label, or the extension`;
   if (setting('wal_level') === 'minimal') return 'wal_level is minimal: set it to replica';
   if (
     setting('listen_addresses')

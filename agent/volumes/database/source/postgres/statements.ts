@@ -67,6 +67,7 @@ export function inspectSql(slot: string): string {
     'hasRule', EXISTS (SELECT FROM rules WHERE type LIKE 'host%' AND 'replication' = ANY (database) AND '${ROLE}' = ANY (user_name)),
     'role', ${ROLE_STATE},
     'isInRecovery', pg_is_in_recovery(),
+    'ownRecords', (SELECT min(rm_name) FROM pg_get_wal_resource_managers() WHERE NOT rm_builtin),
     'isSender', EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE pid = pg_backend_pid()),
     'senders', (SELECT count(*) FROM pg_stat_get_wal_senders()),
     'slots', (SELECT count(*) FROM pg_replication_slots),

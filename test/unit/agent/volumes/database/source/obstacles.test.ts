@@ -1,5 +1,5 @@
 import test from 'ava';
-import { claimObstacleIn } from '#agent/volumes/database/source/postgres/obstacles.ts';
+import { claimObstacleIn, obstacleIn } from '#agent/volumes/database/source/postgres/obstacles.ts';
 
 const OWN = { name: 'shoal.included', value: 'on', isOwn: true };
 
@@ -22,4 +22,9 @@ test("PostgreSQL: the user's synchronous_standby_names is harmless only if empty
     [OWN, entry('')],
   ])
     t.regex(obstacleWith(180000, entries) ?? '', /^synchronous_standby_names is set in \/pg.conf/);
+});
+
+test('PostgreSQL: an extension with its own kind of log records is an obstacle', (t) => {
+  const obstacle = obstacleIn({ ownRecords: 'orioledb' }, { hba: false, config: false });
+  t.regex(obstacle ?? '', /^the extension orioledb writes/);
 });

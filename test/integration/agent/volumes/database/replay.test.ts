@@ -1,0 +1,3 @@
+import { replaySuite } from './replay-suite.ts';
+
+replaySuite('debian');

@@ -1,0 +1,3 @@
+import { replaySuite } from '../../integration/agent/volumes/database/replay-suite.ts';
+
+replaySuite('conda');
