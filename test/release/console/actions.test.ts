@@ -76,9 +76,10 @@ test('secrets: a new one goes to the chosen project, and a taken name is refused
   await cluster.shoal('m1', ['secret', 'create', 'smtp', '-', '--project', 'blog'], 'x');
   await visit('/secrets');
   await button(page, 'Create a secret').click();
-  await dialog.getByLabel('Project').selectOption('blog');
   await dialog.getByLabel('Value').fill('typed');
   await dialog.getByLabel('Name').fill('smtp');
+  await dialog.getByText('Choose a project.').waitFor();
+  await dialog.getByLabel('Project').selectOption('blog');
   await dialog
     .getByRole('alert')
     .getByText(/smtp.* exists/)

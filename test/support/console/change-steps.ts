@@ -116,6 +116,7 @@ async function refusesNames({ t, cluster, page, visit }: Scene): Promise<void> {
   await cluster.shoal('m1', ['user', 'create', 'ann', '--role', 'viewer', '--project', 'default']);
   await visit('/users');
   await button(page, 'Invite a user').click();
+  await dialog.getByLabel('Project').selectOption('default');
   await dialog.getByLabel('Name').fill('Ann Lee');
   await refusal('invalid user name').waitFor();
   await dialog.getByLabel('Name').fill('ann');

@@ -4,6 +4,7 @@ import { checkName } from '#proto/api/user-names.ts';
 import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import { send } from '../../client/api.ts';
 import { creationChange, creationLines, type GrantValues, grantableRoles } from '../../model/lists/access.ts';
+import { initialProject, projectLack, projectOptions } from '../../model/lists/project-choice.ts';
 import type { Action } from '../../parts/action.ts';
 import { Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
@@ -35,9 +36,12 @@ export function creationAction(creation: Creation): Action<GrantValues> {
   return {
     title,
     confirm,
-    initial: { name: '', role: 'viewer', project: projects[0] ?? ALL_PROJECTS, expires },
+    initial: { name: '', role: 'viewer', project: initialProject(projects), expires },
     fields: (values, set) => fields(creation, values, set),
-    lacks: ({ name }) => (name === '' ? 'Enter a name.' : undefined),
+    lacks: ({ name, role, project }) => {
+      if (name === '') return 'Enter a name.';
+      return role === 'administrator' ? undefined : projectLack(project);
+    },
     command: (values) => creationChange(kind, values).command,
     plan: (values) => {
       checkName(kind, values.name);
@@ -60,13 +64,15 @@ function fields(
   });
   const all =
     grantableRoles(creator, ALL_PROJECTS).length > 0 ? [{ value: ALL_PROJECTS, label: 'all projects' }] : [];
+  // A member has no roles to give until a project is chosen.
+  const roles = grantableRoles(creator, values.project);
   const setProject = (project: string): void =>
     set({ project, role: grantableRoles(creator, project).includes(values.role) ? values.role : 'viewer' });
   return html`
     <div class="grid list-fields">
       ${h(Field, { label: 'Name', ...bound('name') })}
       ${h(Field, { label: kind === 'user' ? 'Invitation valid for' : 'Valid for', options: LOOKS[kind].lengths, ...bound('expires') })}
-      ${h(Field, { label: 'Role', options: grantableRoles(creator, values.project), ...bound('role') })}
-      ${values.role !== 'administrator' && h(Field, { label: 'Project', options: [...projects, ...all], value: values.project, onChange: setProject })}
+      ${h(Field, { label: 'Role', options: roles.length > 0 ? roles : [values.role], ...bound('role') })}
+      ${values.role !== 'administrator' && h(Field, { label: 'Project', options: [...projectOptions(projects), ...all], value: values.project, onChange: setProject })}
     </div>`;
 }

@@ -4,6 +4,7 @@ import { send } from '../../client/api.ts';
 import { followRotation } from '../../client/following.ts';
 import { useProjects } from '../../client/projects.ts';
 import { may } from '../../client/user.ts';
+import { initialProject, projectLack, projectOptions } from '../../model/lists/project-choice.ts';
 import {
   NO_VALUE,
   rotationChange,
@@ -64,18 +65,19 @@ function creation(projects: readonly string[]): Action<SecretForm> {
   return {
     title: 'Create a secret',
     confirm: 'Create',
-    initial: { name: '', project: projects[0] ?? '', value: NO_VALUE },
+    initial: { name: '', project: initialProject(projects), value: NO_VALUE },
     fields: ({ name, project, value }, set) => [
       h(Field, { label: 'Name', value: name, onChange: (changed) => set({ name: changed }) }),
       h(Field, {
         label: 'Project',
-        options: projects,
+        options: projectOptions(projects),
         value: project,
         onChange: (changed) => set({ project: changed }),
       }),
       h(ValueField, { label: 'Value', value, onChange: (changed) => set({ value: changed }) }),
     ],
-    lacks: ({ name, value }) => (name === '' ? 'Enter a name.' : valueLack(value)),
+    lacks: ({ name, project, value }) =>
+      name === '' ? 'Enter a name.' : (projectLack(project) ?? valueLack(value)),
     command: (form) => secretCreation(form).command,
     plan: async (form, signal) => {
       await forecastOf([secretCreation(form)], signal);

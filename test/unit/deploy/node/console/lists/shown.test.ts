@@ -3,6 +3,7 @@ import { grantableRoles, mayCreateTokens, quotaRows } from '#deploy/console/mode
 import { alertHref, openAlerts, silenceLines, silenceScopeText } from '#deploy/console/model/lists/alerts.ts';
 import { auditFilters, resultState } from '#deploy/console/model/lists/audit.ts';
 import { backupFaultsOf } from '#deploy/console/model/lists/backups.ts';
+import { initialProject, projectLack, projectOptions } from '#deploy/console/model/lists/project-choice.ts';
 import { isOpenable, routeProblems, routeRows } from '#deploy/console/model/lists/routes.ts';
 import { configText } from '#deploy/console/model/lists/secrets.ts';
 import { listedVolumes, placeOf } from '#deploy/console/model/lists/volumes.ts';
@@ -171,4 +172,14 @@ test('projects: usage is shown with and without a quota', (t) => {
     rows.map(({ text }) => text),
     ['0.25, no quota', '512 MiB of 2 GiB', '0, no quota'],
   );
+});
+
+test('forms: among several projects, none is chosen for the user', (t) => {
+  const values = (projects: string[]): string[] => projectOptions(projects).map(({ value }) => value);
+  t.is(initialProject(['blog']), 'blog');
+  t.deepEqual(values(['blog']), ['blog']);
+  t.is(projectLack('blog'), undefined);
+  const several = ['blog', 'default'];
+  t.is(projectLack(initialProject(several)), 'Choose a project.');
+  t.deepEqual(values(several), [initialProject(several), ...several]);
 });
