@@ -1,7 +1,5 @@
-import { createWriteStream } from 'node:fs';
 import { mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import type { MergeReply, SurveyReply, SurveyRequest } from '#proto/api/node.ts';
 import { implement } from '#proto/api/routes.ts';
 import { codeOf, invalid, refused, ShoalError } from '#proto/base/errors.ts';
@@ -9,6 +7,7 @@ import { isJsonObject } from '#proto/base/json.ts';
 import type { Route } from '#proto/http/router.ts';
 import { emptyReply, json, streamReply } from '#proto/http/types.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
+import { receiveArchive } from '../core/files/archive-files.ts';
 import { hostPathContent } from '../core/files/helpers/host-path-job.ts';
 import { isLocalPath } from '../core/linux/files/local-paths.ts';
 import { openSockets } from '../core/linux/net/procnet.ts';
@@ -124,7 +123,7 @@ class Folders {
         unpacked: join(work, 'files'),
         into: this.#disk.dataPath(name),
       };
-      await pipeline(archive, createWriteStream(args.file, { mode: 0o600 }));
+      await receiveArchive(args.file, archive);
       await this.#requireUnused(name);
       return await this.#modules.helpers.run(`files of volume ${name}`, 'merge', args);
     });

@@ -1,7 +1,6 @@
-import { createWriteStream, mkdirSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
@@ -9,10 +8,10 @@ import { userNamespaceOf } from '../containers/namespaces.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { chunksOf } from '../image/blobs.ts';
 import { removeMountFolder, unmountIfMountedAsync } from '../linux/files/mounts.ts';
-import { freeingBuffers } from '../linux/memory.ts';
 import type { ProcessRef } from '../linux/processes/process.ts';
 import { randomId } from '../names.ts';
 import type { PathStat } from './archive-entries.ts';
+import { receiveArchive } from './archive-files.ts';
 import type { ContainerView, ENDED } from './helpers/container-view.ts';
 import type { FileChange } from './helpers/copy-jobs.ts';
 import { wholeSources } from './mount-sources.ts';
@@ -113,7 +112,7 @@ export class ContainerFiles {
       ...(users && { folderOwner: users.root }),
     };
     try {
-      await pipeline(freeingBuffers(archive), createWriteStream(opts.file, { mode: 0o600 }));
+      await receiveArchive(opts.file, archive);
       await this.#inView(container, idOrName, path, (subject, args) =>
         helpers.run(subject, 'write', { ...args, ...opts }),
       );

@@ -1,9 +1,7 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import type { MountPoint } from '../../containers/record.ts';
-import { DiskReserve } from '../../image/disk.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
 import { TarReader } from '../../image/tar/reader.ts';
 import { copyAttributes, isWhiteout, lstatIfExists } from '../../image/tree/attributes.ts';
@@ -32,6 +30,7 @@ import {
   resolvedPath,
   withOwners,
 } from '../archive-entries.ts';
+import { archiveRoom } from '../archive-files.ts';
 import { type ContainerView, type ENDED, inRootMount, inView, type JobContext } from './container-view.ts';
 import { openPart } from './path-jobs.ts';
 
@@ -69,18 +68,13 @@ export function exportRunning(
   return inRootMount(init, context, (root) => writeAll(file, archiveOfRoot(root, idMaps), context));
 }
 
-/** Archives up to this size may use the disk reserve, so that an operator can copy a file from a nearly full disk. */
-const SMALL_ARCHIVE_BYTES = 16 * 1024 * 1024;
-
 function writeAll(file: string, archive: Iterable<Buffer>, { progress }: JobContext): void {
   // A container can create a sparse file of any size, whose archive would fill the disk.
-  const reserve = new DiskReserve(dirname(file));
+  const take = archiveRoom(file);
   const fd = openSync(file, 'wx', 0o600);
   try {
-    let bytes = 0;
     for (const piece of archive) {
-      bytes += piece.length;
-      if (bytes > SMALL_ARCHIVE_BYTES) reserve.take(piece.length);
+      take(piece.length);
       writeFileSync(fd, piece);
       progress(0);
     }

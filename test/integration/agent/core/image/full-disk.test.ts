@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
+import { receiveArchive } from '#agent/core/files/archive-files.ts';
 import { loadImages } from '#agent/core/image/archives/load.ts';
 import { saveImages } from '#agent/core/image/archives/save.ts';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
@@ -131,4 +132,12 @@ test('full disk: the partial content of a failed pull is deleted', async (t) => 
   await t.throwsAsync(fetching, FULL);
   t.deepEqual(store.blobs.all(), []);
   t.deepEqual(await stateOf(store), before);
+});
+
+test('full disk: an upload to a container or volume stops before the disk is full', async (t) => {
+  const root = disk(t, 64);
+  await t.throwsAsync(receiveArchive(join(root, 'large'), pieces(Buffer.alloc(80 * MIB))), FULL);
+  const { bavail, bsize } = statfsSync(root);
+  t.true(bavail * bsize >= MIB);
+  await t.notThrowsAsync(receiveArchive(join(root, 'small'), pieces(Buffer.alloc(MIB))));
 });

@@ -1,0 +1,31 @@
+import { open } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { DiskReserve, writeFailure } from '../image/disk.ts';
+import { freeingBuffers } from '../linux/memory.ts';
+
+/** Archives up to this size may use the disk reserve, so that an operator can copy a file on a nearly full disk. */
+const SMALL_ARCHIVE_BYTES = 16 * 1024 * 1024;
+
+/** Returns a function to call before each write to an archive. It throws RESOURCE_EXHAUSTED before the node's disk is full. */
+export function archiveRoom(file: string): (bytes: number) => void {
+  const reserve = new DiskReserve(dirname(file));
+  let total = 0;
+  return (bytes) => {
+    total += bytes;
+    if (total > SMALL_ARCHIVE_BYTES) reserve.take(bytes);
+  };
+}
+
+/** Writes a client's archive to a new file, which the caller removes, also after a failure. */
+export async function receiveArchive(file: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
+  const take = archiveRoom(file);
+  try {
+    await using handle = await open(file, 'wx', 0o600);
+    for await (const chunk of freeingBuffers(archive)) {
+      take(chunk.length);
+      await handle.writeFile(chunk);
+    }
+  } catch (error) {
+    throw writeFailure(error);
+  }
+}
