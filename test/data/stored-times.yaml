@@ -74,6 +74,7 @@ of repositories and nodes, which have their own clocks:
   - restoreTest.lastSuccess.momentAtMs
   - restoreTest.run.momentAtMs
   - task.status.oomKill.atMs
+  - volume.copies.folder.measuredAtMs
   - volume.copies.asides.sinceMs
   - volume.copies.asides.untilMs
   - volume.lastBackup.atMs

@@ -144,7 +144,7 @@ export function rangesOf(backups: readonly StoredBackup[]): LogRange[] {
  */
 export function neededBasesOf(series: readonly StoredBackup[], nowMs: number): StoredBackup[] {
   const sinceMs = nowMs - LOG_KEPT_MS;
-  const recent = series.filter((backup) => (rangeOf(backup)?.untilMs ?? 0) > sinceMs);
+  const recent = series.filter((backup) => (rangeOf(backup)?.untilMs ?? sinceMs) > sinceMs);
   const ranges = Map.groupBy(recent, ({ log }) => log?.at(-1)?.id);
   return [...ranges.values()].flatMap(
     (same) => same.findLast(({ atMs }) => atMs <= sinceMs) ?? same[0] ?? [],
