@@ -31,7 +31,11 @@ test('drift: status and the console name a change by hand, and none of the daily
     };
     await shoal('deploy --observe=0s');
     await cluster.docker('m1', 'service', 'update', '-q', '--force', 'shop_db');
-    const decisions = ['service update --http-maintenance true shop_web', 'secret rotate shop_key next', 'stop db'];
+    const decisions = [
+      'service update --http-maintenance true shop_web',
+      'secret rotate shop_key next',
+      'stop db',
+    ];
     for (const line of decisions) await shoal(line);
     await shoal('stack plan --exit-code');
     await cluster.docker('m1', 'service', 'scale', '-d', 'shop_web=2');

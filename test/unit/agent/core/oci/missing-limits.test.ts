@@ -43,7 +43,11 @@ test('missing limits: each is discarded with one warning, and the others stay', 
     ...{ Memory: 1e8, MemoryReservation: 1e7, NanoCpus: 1e9, CpuShares: 512, CpusetCpus: '0', PidsLimit: 9 },
     BlkioDeviceReadBps: [{ Path: '/dev/sda', Rate: 1 }],
   };
-  t.deepEqual(resourcesOf(config, [], machine), { devices: [], cpu: { shares: 512 }, unified: { 'cpu.weight': '50' } });
+  t.deepEqual(resourcesOf(config, [], machine), {
+    devices: [],
+    cpu: { shares: 512 },
+    unified: { 'cpu.weight': '50' },
+  });
   t.is(missingLimitWarnings(config, machine).length, missing.length);
   const unset = { Memory: 0, MemorySwappiness: -1, CpusetCpus: '', PidsLimit: null, BlkioDeviceReadBps: [] };
   t.deepEqual(missingLimitWarnings(unset, machine), []);
