@@ -53,12 +53,20 @@ export function unixSecondsOf(text: string, nowMs: number): string {
   );
 }
 
-/** Returns NaN for other text. A time without a zone is local, and so is a date. */
+/**
+ * Reads ISO 8601, also as psql and database logs print it: `2026-01-31 13:00:00.5+01`, `2026-01-31 12:00:00 UTC`. Returns NaN for
+ * other text, such as the ambiguous `CST`. A time without a zone is local, and so is a date.
+ */
 function dateMsOf(text: string): number {
-  if (!/^\d{4}-\d\d-\d\d(T.+)?$/.test(text)) return Number.NaN;
-  // JavaScript reads February 30 as a day of March.
-  if (new Date(text.slice(0, 10)).getUTCDate() !== Number(text.slice(8, 10))) return Number.NaN;
-  return Date.parse(text.includes('T') ? text : `${text}T00:00`);
+  const [, time, zone] = /^(\d{4}-\d\d-\d\d(?:[T ][\d:.]+)?) ?(Z|UTC|[+-][\d:]+)?$/i.exec(text) ?? [];
+  if (time === undefined) return Number.NaN;
+  try {
+    return zone === undefined
+      ? Temporal.PlainDateTime.from(time).toZonedDateTime(Temporal.Now.timeZoneId()).epochMilliseconds
+      : Temporal.Instant.from(time + zone.replace(/UTC/i, 'Z')).epochMilliseconds;
+  } catch {
+    return Number.NaN;
+  }
 }
 
 /** A manager closes the streams of a caller who has lost a role, without a word. A second request gets the reason. */
