@@ -37,7 +37,7 @@ export function volumeRow(volume: VolumeView, nowMs: number): string[] {
 function standbyText({ Node, At, NoLoss, LossSince, Error: error }: StandbyView, nowMs: number): string {
   const failing = error === undefined ? '' : ' (failing)';
   if (At === undefined) return `none yet${failing}`;
-  const risk = LossSince ? `may lose the last ${ageOf(LossSince, nowMs)}` : `${ageOf(At, nowMs)} old`;
+  const risk = LossSince ? `may lose ${ageOf(LossSince, nowMs)}` : `${ageOf(At, nowMs)} old`;
   return `${Node}, ${NoLoss ? 'no loss' : risk}${failing}`;
 }
 

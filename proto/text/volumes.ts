@@ -50,7 +50,9 @@ export function operationText(operation: OperationView, sizeText = humanSize): s
   return `${ACTIVITIES[Kind]} ${Node}${step}`;
 }
 
-function amountText({ CopiedBytes, TotalBytes }: OperationView, sizeText: typeof humanSize): string {
+function amountText({ Step, CopiedBytes, TotalBytes }: OperationView, sizeText: typeof humanSize): string {
+  // A replay counts only to show that it is alive.
+  if (Step === 'replay') return '';
   if (TotalBytes === 0) return CopiedBytes === 0 ? '' : `, ${sizeText(CopiedBytes)}`;
   const percent = Math.floor(100 * Math.min(1, CopiedBytes / TotalBytes));
   return `, ${sizeText(CopiedBytes)} of ${sizeText(TotalBytes)} (${percent}%)`;

@@ -25,10 +25,10 @@ function timeOfDayMs(text: string, nowMs: number): number | undefined {
   return setTime();
 }
 
-/** Returns a time by the local clock with its zone, and in UTC unless that is the same. */
+/** Returns a time by the local clock with its zone, and in UTC unless that is the same. Milliseconds decide about commits, so they stay. */
 export function zonedTimeOf(iso: string): string {
-  const utc = iso.replace(/\.\d+/, '');
-  const local = new Date(iso).toLocaleString('sv-SE');
+  const utc = new Date(iso).toISOString().replace('.000', '');
+  const local = new Date(iso).toLocaleString('sv-SE') + utc.slice(19, -1);
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
   return new Date(iso).getTimezoneOffset() === 0 ? `${local} UTC` : `${local} ${timeZone} (${utc})`;
 }

@@ -66,7 +66,7 @@ function timeLines({ Volumes }: RestorePlan, at: string): string[] {
     `Time:      ${zonedTimeOf(at)}`,
     ...earlier.map(
       ({ Name, At }) =>
-        `Earlier:   ${Name} returns to ${zonedTimeOf(At)}, ${ageOf(At, Date.parse(at))} before that time.`,
+        `Earlier:   ${Name} returns to ${zonedTimeOf(At.replace(/\.\d+/, ''))}, ${ageOf(At, Date.parse(at))} before that time.`,
     ),
   ];
 }

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { isoTimeOf } from '#deploy/cli/volume/restore-options.ts';
+import { isoTimeOf, zonedTimeOf } from '#deploy/cli/volume/restore-options.ts';
 
 test('--at: takes a duration or a time, and refuses a bare number', (t) => {
   const nowMs = Date.parse('2026-01-31T13:00:00Z');
@@ -7,6 +7,11 @@ test('--at: takes a duration or a time, and refuses a bare number', (t) => {
     t.is(isoTimeOf(text, nowMs), '2026-01-31T11:00:00.000Z');
   for (const text of ['2', '2027', '20260131', '1.5'])
     t.throws(() => isoTimeOf(text, nowMs), { message: /Expected a unit/ });
+});
+
+test('--at: a plan shows the milliseconds up to which commits are replayed', (t) => {
+  t.regex(zonedTimeOf('2026-01-31T13:00:07.700Z'), /^\S+ \d\d:\d\d:07\.700 /);
+  t.notRegex(zonedTimeOf('2026-01-31T13:00:07.000Z'), /\./);
 });
 
 test('--at: a time of day is the last one that the local clock has shown', (t) => {
