@@ -8,7 +8,7 @@ import { humanAge } from './age.ts';
 /* What commands and the console say about a volume. Pure. */
 
 /** Whether no task can use the data until its node returns or the operator decides. */
-export function isLost({ State }: VolumeView): boolean {
+export function isLost({ State }: Pick<VolumeView, 'State'>): boolean {
   return State === 'node down' || State === 'missing';
 }
 

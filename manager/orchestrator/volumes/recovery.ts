@@ -77,6 +77,17 @@ export function recoveryText(
 
 /** Returns the commands that let tasks continue without the data. It has no ages, so that a stored copy of it stays true. */
 export function waysOutOf(view: StoreView, volume: VolumeRow): string {
+  const node = absentStandbyOf(view, volume);
+  return `${node ? `start ${node}, whose standby copy has every transaction, or ` : ''}${commandsOf(view, volume)}`;
+}
+
+/** Returns the name of the standby node if it is down, and would continue without loss. */
+export function absentStandbyOf({ nodes }: StoreView, volume: VolumeRow): string | undefined {
+  const node = volume.standby && nodes.get(volume.standby.nodeId);
+  return node && isGone(node) && losesNoCommit(volume) ? nodeNameOf(nodes, node.id) : undefined;
+}
+
+function commandsOf(view: StoreView, volume: VolumeRow): string {
   const { id } = volume;
   const rebuild = rebuildText(view, volume);
   if (rebuild !== undefined) return rebuild;

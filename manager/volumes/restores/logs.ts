@@ -1,6 +1,7 @@
 import type { PlannedRestore, RangeView, RestoreWish } from '#proto/api/restores.ts';
 import { isoTime } from '#proto/base/duration.ts';
 import { invalid, refused, type ShoalError } from '#proto/base/errors.ts';
+import { isLost } from '#proto/text/volumes.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
 import { chainOf } from '#proto/types/volumes/database-log.ts';
@@ -12,7 +13,8 @@ import { timestamp } from '../../api/convert/time.ts';
 import { archiveOf } from '../../orchestrator/volumes/database/archive.ts';
 import { settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { Catalog } from './catalog.ts';
+import { stateOf } from '../state.ts';
+import { type Catalog, rowsOf } from './catalog.ts';
 
 /* Decides how far a restore replays the archived logs of databases. Pure. */
 
@@ -66,6 +68,12 @@ export function withReachingBases({ At }: RestoreWish, catalog: Catalog): Catalo
   return { ...catalog, backups: catalog.backups.filter((backup) => !isOfNewer(backup)) };
 }
 
+/** Returns the volumes that get all of their log because their data is lost, and the wish names neither a time nor a backup. */
+export function lostNamesOf(view: StoreView, wish: RestoreWish, nowMs: number): string[] {
+  if (wish.At !== undefined || wish.BackupID !== undefined) return [];
+  return rowsOf(view, wish).flatMap((row) => (isLost(stateOf(view, row, nowMs)) ? row.id : []));
+}
+
 export type PlannedReplay = Pick<PlannedRestore, 'Replay' | 'ReplayedAt'>;
 
 /** Returns the replay of each volume that holds a part of a database. Throws if a database cannot return to the wanted time. */
@@ -74,14 +82,16 @@ export function replaysFor(
   wish: RestoreWish,
   sets: readonly BackupSet[],
   catalog: Catalog,
+  lost: readonly string[] = [],
 ): Map<string, PlannedReplay> {
   const chosen = sets.flatMap(({ backups }) => backups.map(({ volume }) => volume.name));
   const replays = new Map<string, PlannedReplay>();
   for (const set of sets)
     for (const backup of set.backups) {
-      const atMs = replayedMsOf(view, wish, { backup, set }, catalog);
-      if (atMs === undefined) continue;
       const Database = backup.volume.name;
+      const own = lost.includes(Database) ? { WholeLog: true } : wish;
+      const atMs = replayedMsOf(view, own, { backup, set }, catalog);
+      if (atMs === undefined) continue;
       const Replay = { Database, ...(wish.At !== undefined && { Until: timestamp(atMs) }) };
       for (const { volume } of backup.base?.mounts ?? []) {
         if (!chosen.includes(volume))

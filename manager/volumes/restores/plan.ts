@@ -32,10 +32,15 @@ import { loneMemberDangers } from './members.ts';
 
 /* Says what a restore would replace, and by what. Pure. */
 
-export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog): RestorePlan {
+export function planRestore(
+  view: StoreView,
+  wish: RestoreWish,
+  catalog: Catalog,
+  lost: readonly string[] = [],
+): RestorePlan {
   const choice = chooseBackups(view, wish, catalog);
   if (wish.Stack !== undefined) requireWholeStack(view, wish.Stack, choice);
-  const replays = replaysFor(view, wish, choice.sets, catalog);
+  const replays = replaysFor(view, wish, choice.sets, catalog, lost);
   const Volumes = choice.sets
     .flatMap(({ backups, atMs }) => backups.map((backup) => plannedOf(view, { ...backup, atMs }, catalog)))
     .map((planned) => ({ ...planned, ...replays.get(planned.Name) }))

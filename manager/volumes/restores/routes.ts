@@ -10,12 +10,12 @@ import {
   objectField,
   withDefault,
 } from '#proto/api/specs/fields.ts';
+import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import { boolQuery, json } from '#proto/http/types.ts';
 import type { Handlers } from '../../api/handlers.ts';
-import type { NodeCallModules } from '../../api/node-call.ts';
 import { acceptedBy } from '../../control/acceptance.ts';
 import { groupOf } from '../../orchestrator/volumes/operations/group.ts';
 import type { Started } from '../../orchestrator/volumes/operations/requests.ts';
@@ -30,12 +30,12 @@ import { planFromAside } from './asides.ts';
 import type { CatalogModules } from './catalog.ts';
 import { readCatalog } from './catalog.ts';
 import { stackBackups } from './choice.ts';
-import { checkTime } from './logs.ts';
+import { checkTime, lostNamesOf } from './logs.ts';
 import { refuseLoneMembers } from './members.ts';
 import { itemOf, planRestore, planUndo } from './plan.ts';
 
 /** `repositories` is absent where requests are only tried on a copy of the store. */
-type Modules = Partial<CatalogModules> & Pick<NodeCallModules, 'clock'>;
+type Modules = Partial<CatalogModules> & { readonly clock: Clock };
 
 export function restoreRoutes(handlers: Handlers<VolumeManager>, modules: Modules): Route[] {
   const { reads, writes } = handlers;
@@ -48,10 +48,12 @@ export function restoreRoutes(handlers: Handlers<VolumeManager>, modules: Module
     if (wish.FromAside) return json(planFromAside(view, wish));
     if (wish.Undo) return json(planUndo(view, wish));
     const readers = required(modules);
-    const failures = await archiveLogs(view, wish, dialer, request.signal);
+    const lost = lostNamesOf(view, wish, modules.clock.wallMs());
+    const wanted = lost.length > 0 ? { ...wish, WholeLog: true } : wish;
+    const failures = await archiveLogs(view, wanted, dialer, request.signal);
     const catalog = await readCatalog(view, wish, readers, request.signal);
     try {
-      const planned = planRestore(view, wish, catalog);
+      const planned = planRestore(view, wish, catalog, lost);
       return json({ ...planned, Warnings: [...failures, ...planned.Warnings] });
     } catch (error) {
       if (failures.length === 0 || !(error instanceof ShoalError)) throw error;

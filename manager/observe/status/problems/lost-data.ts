@@ -12,7 +12,12 @@ import { dataLossOf } from '../../../orchestrator/volumes/operations/nodes.ts';
 import { replacesData } from '../../../orchestrator/volumes/operations/operation.ts';
 import { servesUntilMs } from '../../../orchestrator/volumes/operations/serving.ts';
 import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
-import { recoveryCommandOf, recoveryOf, waysOutOf } from '../../../orchestrator/volumes/recovery.ts';
+import {
+  absentStandbyOf,
+  recoveryCommandOf,
+  recoveryOf,
+  waysOutOf,
+} from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { type CountedContext, timeText } from './context.ts';
 
@@ -77,8 +82,12 @@ function outlookOfReturn(
   const [rebuild] = volumes.flatMap((volume) => rebuildText(view, volume) ?? []);
   const otherwise = rebuild ?? ((command ?? obstacle) ? undefined : waysOutOf(view, volumes[0] as Volume));
   const isHeldBack = absence !== undefined && volumes.some((each) => whyHeldBack(view, each));
+  const [standby] = volumes.flatMap((volume) => absentStandbyOf(view, volume) ?? []);
   const why = [
     intactText(view, absence, volumes),
+    command &&
+      standby &&
+      `. The standby copy on ${standby} has every transaction, so starting that node helps, too`,
     command && `. ${lossText(view, command, volumes, absence)}`,
     otherwise && `. If the node is gone for good, ${otherwise}`,
     obstacle && !isHeldBack ? `; ${obstacle}` : '',

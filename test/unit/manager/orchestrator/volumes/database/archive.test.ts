@@ -2,6 +2,7 @@ import test from 'ava';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import { withLogReport } from '#manager/volumes/log-reports.ts';
+import { lostNamesOf } from '#manager/volumes/restores/logs.ts';
 import { itemOf, planRestore } from '#manager/volumes/restores/plan.ts';
 import type { RestorePlan, RestoreWish } from '#proto/api/restores.ts';
 import { DAY_MS } from '#proto/base/duration.ts';
@@ -62,7 +63,8 @@ class ArchivedCluster extends LoggedCluster {
     );
     const batch = { ...access, id: 'log', atMs: 0, volume: 'data', chainId: 'a', number: 1, lastFile: '' };
     const catalog = { access, backups: withLogs(backups, [{ ...batch, fromMs: 0, untilMs: 100_000 }]) };
-    return planRestore(this.view, { Volumes: ['data'], ...wish }, catalog);
+    const whole = { Volumes: ['data'], ...wish };
+    return planRestore(this.view, whole, catalog, lostNamesOf(this.view, whole, this.nowMs));
   }
 
   restore(wish: RestoreWish): void {
@@ -144,6 +146,16 @@ test('archive: a restore ends the automatic backup, replays while the tasks run,
     VOLUMES.map((name) => cluster.volume(name).data?.replacement?.asOfMs),
     [60_000, 60_000],
   );
+});
+
+test('archive: a lost database gets all of its log, unless the restore names a time or a backup', (t) => {
+  const cluster = new ArchivedCluster();
+  cluster.lose('a');
+  const replayed = (wish: RestoreWish) =>
+    cluster.planFor(wish).Volumes.map(({ ReplayedAt }) => Date.parse(ReplayedAt ?? ''));
+  t.deepEqual(replayed({}), [100_000, 100_000]);
+  t.deepEqual(replayed(at(60)), [60_000, 60_000]);
+  t.deepEqual(replayed({ BackupID: 'data@50400' }), [Number.NaN, Number.NaN]);
 });
 
 test('archive: the automatic restore of a lost database replays all log', (t) => {

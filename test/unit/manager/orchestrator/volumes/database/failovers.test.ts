@@ -1,7 +1,7 @@
 import test from 'ava';
 import { beginFailover } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { waysOnOf } from '#manager/orchestrator/volumes/outdated.ts';
-import { recoveryText } from '#manager/orchestrator/volumes/recovery.ts';
+import { recoveryText, waysOutOf } from '#manager/orchestrator/volumes/recovery.ts';
 import type { VolumeStamp } from '#proto/types/volumes/volume.ts';
 import { MINUTE_MS } from '../operations/operated-cluster.ts';
 import { mount } from '../reporting-cluster.ts';
@@ -34,6 +34,15 @@ test('logged failover: from sync, it replays, records no loss, and repeats no mi
   cluster.advance(MINUTE_MS);
   t.not(cluster.log.chain?.id, log.chain?.id);
   t.is(cluster.log.claim.state, 'sync');
+});
+
+test('logged failover: if the standby node goes down during it, the first advice is to start that node', (t) => {
+  const cluster = new LoggedCluster();
+  const { follower } = cluster;
+  cluster.stall('replay');
+  cluster.lose('a');
+  cluster.lose(follower);
+  t.regex(waysOutOf(cluster.view, cluster.volume('data')), new RegExp(`^start ${follower}, whose standby`));
 });
 
 test('logged failover: from async, it waits for a command, and the loss begins where the claim ended', (t) => {
