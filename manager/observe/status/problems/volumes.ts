@@ -5,6 +5,7 @@ import { absenceOf } from '#proto/types/conditions.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
 import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
+import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { memberNameOf } from '../../../orchestrator/volumes/members.ts';
@@ -180,7 +181,13 @@ function standbyFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault 
   const waits = isStandbyOld(view, volume, nowMs)
     ? `it waits for ${operation ? `a ${operation.kind}` : 'the volumes that share its tasks'}`
     : undefined;
-  const cause = last && last.failures >= STANDBY_FAILURES_MIN ? last.error : waits;
+  const error = last && last.failures >= STANDBY_FAILURES_MIN ? last.error : undefined;
+  // The cause of the failures may be gone by now.
+  const major = majorOperationOf(volume);
+  const cause =
+    error && major
+      ? `it waits for a ${major.kind}. The last attempt before that failed: ${error}`
+      : (error ?? waits);
   if (cause === undefined) return undefined;
   const isDown = standby && view.nodes.get(standby.nodeId)?.status.state === 'down';
   return {

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { statusView } from '#manager/observe/status/view.ts';
+import { beginBackup } from '#manager/orchestrator/volumes/operations/requests.ts';
 import {
   MINUTE_MS,
   OperatedCluster,
@@ -49,7 +50,7 @@ test('status: data without a backup is named, and is no problem', (t) => {
 
 test('status: a standby copy is a problem from its second failed round on', (t) => {
   const cluster = new OperatedCluster();
-  cluster.database(['data'], { 'shoal.volume.standby': '1m' });
+  cluster.database(['data'], { ...REPOSITORY, 'shoal.volume.standby': '1m' });
   cluster.advance(MINUTE_MS);
   cluster.stall('upload');
   const kinds = [1, 2].map(() => {
@@ -58,6 +59,8 @@ test('status: a standby copy is a problem from its second failed round on', (t) 
     return problemsOf(cluster).map(({ kind, cause }) => `${kind}: ${cause}`);
   });
   t.deepEqual(kinds, [[], ['standby-failing: no room']]);
+  cluster.request((view, context) => beginBackup(view, 'data', context));
+  t.regex(problemsOf(cluster)[0]?.cause ?? '', /^it waits for a backup\. .*: no room$/);
 });
 
 test('status: no failover is advised while one is under way, although another volume waits', (t) => {
