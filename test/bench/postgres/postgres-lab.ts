@@ -134,5 +134,6 @@ function pgbench(url: string, ...args: string[]): Promise<string> {
 async function rateAt(url: string, clients: number): Promise<number> {
   await queryAt(url, 'CHECKPOINT');
   const output = await pgbench(url, '--no-vacuum', `--client=${clients}`, `--time=${SECONDS}`);
-  return Number(/^tps = ([\d.]+)/m.exec(output)?.[1]);
+  // pgbench prints no rate if no transaction has ended.
+  return Number(/^tps = ([\d.]+)/m.exec(output)?.[1] ?? 0);
 }

@@ -77,7 +77,8 @@ test.serial(
     });
     await database.shoal('volume', 'failover', '--yes', VOLUME);
     await writers.commitAfter();
-    t.like(await volumeOf(lab.cluster, VOLUME), { Node: follower, Losses: undefined });
+    const { Node, Losses } = await volumeOf(lab.cluster, VOLUME);
+    t.deepEqual([Node, Losses], [follower, []]);
   },
 );
 
