@@ -19,8 +19,7 @@ import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { chainOf, type LogCopy, questionOf } from '#proto/types/volumes/database-log.ts';
 import type { VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { Files } from '#test/support/volumes/memory-disk.ts';
-import type { SimNode } from '../cluster/node.ts';
-import { commitsIn, dropSlots, SimServer, storeCommits, VOLUME } from './server.ts';
+import { commitsIn, dropSlots, type Host, SimServer, storeCommits, VOLUME } from './server.ts';
 
 const LOST_AFTER_MS = 10_000;
 const REPLAY_MS_MAX = 4_000;
@@ -50,12 +49,12 @@ interface Modules {
 export class SimDatabases {
   server: SimServer | undefined;
   readonly chains = new Map<string, SimChain>();
-  readonly #node: SimNode;
+  readonly #node: Host;
   /** A record leaves with its directory. */
   readonly #records = new WeakMap<Files, SourceRecord>();
   #nextSetting: () => string | undefined = () => undefined;
 
-  constructor(node: SimNode) {
+  constructor(node: Host) {
     this.#node = node;
   }
 

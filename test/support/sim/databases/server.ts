@@ -1,11 +1,22 @@
+import type { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import type { DatabaseTask, ServerSession } from '#agent/volumes/database/source/server.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { AssignedTask } from '#proto/types/assignments.ts';
-import type { Files } from '#test/support/volumes/memory-disk.ts';
-import type { SimNode } from '../cluster/node.ts';
+import type { Files, MemoryDisk } from '#test/support/volumes/memory-disk.ts';
+import type { SimKernel } from '../volumes/kernel.ts';
 
 export const VOLUME = 'data';
 const QUERY_MS = 20;
+
+/** The machine of a node. */
+export interface Host {
+  readonly machine: string;
+  readonly disk: MemoryDisk;
+  readonly executor: MockExecutor;
+  readonly kernel: SimKernel;
+  readonly hasDeadDisk: boolean;
+  requireDisk(): void;
+}
 
 /** A database's files are its log: one word for each commit. A position counts commits. */
 export function commitsIn(files: Files | undefined): string[] {
@@ -28,7 +39,7 @@ export function dropSlots(files: Files, keptChainId = ''): void {
 /** A task that behaves like PostgreSQL towards its node and its follower. */
 export class SimServer {
   readonly task: AssignedTask;
-  readonly node: SimNode;
+  readonly node: Host;
   readonly files: Files;
   readonly generation: number;
   /** The commits of which no client has learned yet, with the position after each. */
@@ -40,7 +51,7 @@ export class SimServer {
   #setting: string | undefined;
   #shown: string | undefined;
 
-  constructor(task: AssignedTask, node: SimNode, generation: number, setting: string | undefined) {
+  constructor(task: AssignedTask, node: Host, generation: number, setting: string | undefined) {
     [this.task, this.node, this.generation] = [task, node, generation];
     this.files = node.disk.use(VOLUME);
     this.obeys = this.#shown = this.#setting = setting;

@@ -4,7 +4,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import type { SimNode } from '../cluster/node.ts';
 import type { SimChain } from './machine.ts';
-import { commitsIn, type SimServer, slotFile, VOLUME } from './server.ts';
+import { commitsIn, type Host, type SimServer, slotFile, VOLUME } from './server.ts';
 
 const TICK_MS = 250;
 
@@ -90,7 +90,7 @@ export class Traffic {
     const server = servers.find(({ task }) =>
       task.networks.some(({ addresses }) => addresses[0]?.startsWith(`${chain.follower?.task.address}/`)),
     );
-    const isCut = (a: SimNode, b: SimNode): boolean => group.network.isCut(a.machine, b.machine);
+    const isCut = (a: Host, b: Host): boolean => group.network.isCut(a.machine, b.machine);
     const isReached = server?.answers && !isCut(node, server.node) && !isCut(server.node, node);
     chain.silentMs = chain.follower && !isReached ? chain.silentMs + TICK_MS : 0;
     const slot = server?.files.get(slotFile(chainId));
