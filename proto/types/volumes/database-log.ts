@@ -155,7 +155,7 @@ export interface LogBase {
   readonly image: string;
   /** See `LogSetup`. */
   readonly dataPath: string;
-  /** Of the volumes that hold the database. All of them are in the same pause. */
+  /** The mounts of the volumes that hold the database. All of them are in the same pause. */
   readonly mounts: readonly BaseMount[];
 }
 

@@ -22,7 +22,7 @@ export interface FirstStart {
   readonly sinceMs?: number;
   /** The data began without files, so all that it has comes from the first start. A finished one keeps this until its task listens. */
   readonly wasEmpty?: boolean;
-  /** Of a finished one: the tasks that are starting a new version with the data. */
+  /** The tasks that, after a finished first start, are starting a new version with the data. */
   readonly updateIds?: readonly TaskId[];
   /** It is the first start of a new version that was cut short. The versions that have run well still start with the data. */
   readonly isUpdate?: boolean;

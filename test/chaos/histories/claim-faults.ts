@@ -8,7 +8,7 @@ import { Violation } from './model.ts';
 import { LATE_MS } from './outages.ts';
 import type { ClaimFaults, Fault } from './postgres-plan.ts';
 
-/* Faults around the claim "no loss". No disk is destroyed, and nobody accepts a loss, so every write must stay. */
+/* Faults around the claim "no loss". No disk is destroyed, and no loss is accepted, so every write must stay. */
 
 /** Longer than a stall that ends the claim, and than the silence after which a node is down. */
 const AWAY_MS = { soon: 8_000, late: 25_000 };

@@ -63,21 +63,35 @@ function historyOf(cluster: E2eCluster, stack: string): Promise<DeploymentView[]
   return cluster.get('m1', `/shoal/stacks/${stack}/deployments`);
 }
 
+const DEPLOY = { ...QUICK, placement: { constraints: ['node.labels.off != true'] } };
+const SERVICES = {
+  web: {
+    ...SLEEP,
+    build: { context: '.', platforms: ['linux/amd64', 'linux/arm64'] },
+    depends_on: { migrate: { condition: 'service_completed_successfully' } },
+    deploy: DEPLOY,
+  },
+  migrate: { image: 'shop-web', command: ['/bin/busybox', 'true'], deploy: { mode: 'replicated-job' } },
+  db: { ...SLEEP, image: `${REGISTRY}/app:1`, command: ['/busybox', 'sleep', '600'], deploy: DEPLOY },
+};
+
+async function moveToWorker(production: E2eCluster): Promise<void> {
+  for (const node of ['m1', 'm2']) await production.docker(node, 'image', 'prune', '-af');
+  await production.docker('m1', 'node', 'update', '--label-rm=off', 'w1');
+  for (const node of ['m1', 'm2'])
+    await production.docker('m1', 'node', 'update', '--label-add=off=true', node);
+}
+
+async function platformsOfWeb(cluster: E2eCluster): Promise<string[]> {
+  const path = `/distribution/shop-web@${(await digestsOf(cluster, 'shop'))['web']}/json`;
+  const { Platforms } = await cluster.get<{ Platforms: { architecture: string }[] }>('m1', path);
+  return Platforms.map(({ architecture }) => architecture);
+}
+
 test.serial('promotion: a second cluster runs the same digests, also after the first one is gone', (t) =>
   withCluster(t, { managers: 2, workers: 1 }, async (production) => {
     using laptop = new Laptop(production.name);
     const cwd = join(production.folder, 'checkout');
-    const deploy = { ...QUICK, placement: { constraints: ['node.labels.off != true'] } };
-    const services = {
-      web: {
-        ...SLEEP,
-        build: { context: '.', platforms: ['linux/amd64', 'linux/arm64'] },
-        depends_on: { migrate: { condition: 'service_completed_successfully' } },
-        deploy,
-      },
-      migrate: { image: 'shop-web', command: ['/bin/busybox', 'true'], deploy: { mode: 'replicated-job' } },
-      db: { ...SLEEP, image: `${REGISTRY}/app:1`, command: ['/busybox', 'sleep', '600'], deploy },
-    };
     const shoal = (context: string, ...args: string[]): Promise<string> =>
       laptop.shoal([...args, '--context', context], { cwd });
     const promote = ['deploy', '--observe=0s', '--images-from', 'staging/shop'];
@@ -93,7 +107,7 @@ test.serial('promotion: a second cluster runs the same digests, also after the f
       await laptop.docker(['--context=staging', 'login', '-u', 'ci', '-p', 'first', REGISTRY]);
       for (const version of ['1', '2']) {
         await push(staging, '1', version);
-        const commit = commitProject(cwd, version, services);
+        const commit = commitProject(cwd, version, SERVICES);
         await shoal('staging', 'deploy', '--observe=0s');
         // Neither the checkout nor the tag may decide what production gets.
         writeFileSync(join(cwd, 'version'), 'x');
@@ -123,10 +137,7 @@ test.serial('promotion: a second cluster runs the same digests, also after the f
       t.regex(refused.err, /shop_db of staging\/shop has an (unfinished update|image that was set by hand)/);
       t.regex(await shoal('production', ...promote, '--only', 'web'), /is up to date/);
     });
-    for (const node of ['m1', 'm2']) await production.docker(node, 'image', 'prune', '-af');
-    await production.docker('m1', 'node', 'update', '--label-rm=off', 'w1');
-    for (const node of ['m1', 'm2'])
-      await production.docker('m1', 'node', 'update', '--label-add=off=true', node);
+    await moveToWorker(production);
     const onWorker = async (): Promise<object> => ({
       digests: await digestsOf(production, 'shop'),
       web: await runningOn(production, 'w1', 'shop_web'),
@@ -137,10 +148,7 @@ test.serial('promotion: a second cluster runs the same digests, also after the f
     t.deepEqual(await onWorker(), releases[0]);
     const [first, , rollback] = await historyOf(production, 'shop');
     t.like(rollback, { GitCommit: first?.GitCommit, Restores: 1 });
-    const image = `shop-web@${(await digestsOf(production, 'shop'))['web']}`;
-    t.like(await production.get('m1', `/distribution/${image}/json`), {
-      Platforms: [{ architecture: 'amd64' }, { architecture: 'arm64' }],
-    });
+    t.deepEqual(await platformsOfWeb(production), ['amd64', 'arm64']);
   }),
 );
 

@@ -90,7 +90,7 @@ export function isReleased({ claim, source }: DatabaseLog): boolean {
   return claim.state === 'async' && (source?.term ?? 0) >= claim.term;
 }
 
-/** Without the data's daemon or a quorum, nobody could release the commits. Without the follower's node, they would stall. */
+/** Without the data's daemon or a quorum, the commits could not be released. Without the follower's node, they would stall. */
 function isAbsencePlanned(view: StoreView, volume: Logged): boolean {
   const isGoing = (id: NodeId | undefined): boolean => {
     const node = id && view.nodes.get(id);

@@ -31,10 +31,16 @@ export function sourceSuite(build: PostgresBuild): void {
     lab = await PostgresLab.open(build);
   });
   test.after.always(() => lab[Symbol.asyncDispose]());
-  claimTests(build);
-  chainTests(build);
-  obstacleTests(build);
-  guestTests(build);
+  for (const tests of [
+    claimTests,
+    handOverTests,
+    chainTests,
+    upkeepTests,
+    obstacleTests,
+    commandTests,
+    guestTests,
+  ])
+    tests(build);
 }
 
 function claimTests(build: PostgresBuild): void {
@@ -90,7 +96,9 @@ function claimTests(build: PostgresBuild): void {
       await db.until('the term is confirmed', ({ confirmedTerm }) => confirmedTerm === term);
     },
   );
+}
 
+function handOverTests(build: PostgresBuild): void {
   releaseTest(`${build} claim: another task starts only in async, and then commits`, async (t) => {
     await using db = await started();
     await db.follow();
@@ -190,7 +198,9 @@ function chainTests(build: PostgresBuild): void {
       t.is(await db.slots(), '');
     },
   );
+}
 
+function upkeepTests(build: PostgresBuild): void {
   releaseTest(`${build} chain: a slot that endangers the disk goes, but only in async`, async (t) => {
     await using db = await started();
     await db.follow();
@@ -293,7 +303,9 @@ function obstacleTests(build: PostgresBuild): void {
       }
     },
   );
+}
 
+function commandTests(build: PostgresBuild): void {
   releaseTest(`${build} obstacle: options of the command, and a server in recovery, are named`, async (t) => {
     await using db = await started({ options: ['wal_level=minimal', 'max_wal_senders=0'] });
     await untilObstacle(db, /^wal_level is minimal/);
