@@ -63,6 +63,8 @@ function historyOf(cluster: E2eCluster, stack: string): Promise<DeploymentView[]
   return cluster.get('m1', `/shoal/stacks/${stack}/deployments`);
 }
 
+const PROMOTE = ['deploy', '--observe=0s', '--images-from', 'staging/shop'];
+const PLAN = ['stack', 'plan', '--exit-code', '--images-from', 'staging/shop', '--context', 'production'];
 const DEPLOY = { ...QUICK, placement: { constraints: ['node.labels.off != true'] } };
 const SERVICES = {
   web: {
@@ -94,8 +96,6 @@ test.serial('promotion: a second cluster runs the same digests, also after the f
     const cwd = join(production.folder, 'checkout');
     const shoal = (context: string, ...args: string[]): Promise<string> =>
       laptop.shoal([...args, '--context', context], { cwd });
-    const promote = ['deploy', '--observe=0s', '--images-from', 'staging/shop'];
-    const plan = ['stack', 'plan', '--exit-code', '--images-from', 'staging/shop', '--context', 'production'];
     await logIn(laptop, 'production', production, 'm2');
     await production.docker('m1', 'node', 'update', '--label-add=off=true', 'w1');
     const releases: { digests: object; web: string[]; db: string[] }[] = [];
@@ -112,8 +112,8 @@ test.serial('promotion: a second cluster runs the same digests, also after the f
         // Neither the checkout nor the tag may decide what production gets.
         writeFileSync(join(cwd, 'version'), 'x');
         await push(staging, '1', 'x');
-        t.is((await laptop.tryShoal(plan, { cwd })).code, 2);
-        const out = await shoal('production', ...promote);
+        t.is((await laptop.tryShoal(PLAN, { cwd })).code, 2);
+        const out = await shoal('production', ...PROMOTE);
         t.notRegex(out, /Building/);
         t.regex(out, /app:1@\S+ is copied from staging\/shop, because it cannot be pulled/);
         const digests = await digestsOf(staging, 'shop');
@@ -129,13 +129,13 @@ test.serial('promotion: a second cluster runs the same digests, also after the f
         t.deepEqual([web[1], db[1]], [version, version]);
         releases.push({ digests, web, db });
       }
-      t.is((await laptop.tryShoal(plan, { cwd })).code, 0);
-      t.regex(await shoal('production', ...promote), /^shop is up to date/);
+      t.is((await laptop.tryShoal(PLAN, { cwd })).code, 0);
+      t.regex(await shoal('production', ...PROMOTE), /^shop is up to date/);
       await push(staging, '2');
       await shoal('staging', 'service', 'update', '-d', `--image=${REGISTRY}/app:2`, 'shop_db');
-      const refused = await laptop.tryShoal([...promote, '--context', 'production'], { cwd });
+      const refused = await laptop.tryShoal([...PROMOTE, '--context', 'production'], { cwd });
       t.regex(refused.err, /shop_db of staging\/shop has an (unfinished update|image that was set by hand)/);
-      t.regex(await shoal('production', ...promote, '--only', 'web'), /is up to date/);
+      t.regex(await shoal('production', ...PROMOTE, '--only', 'web'), /is up to date/);
     });
     await moveToWorker(production);
     const onWorker = async (): Promise<object> => ({
