@@ -51,8 +51,8 @@ export function operationText(operation: OperationView, sizeText = humanSize): s
 }
 
 function amountText({ Step, CopiedBytes, TotalBytes }: OperationView, sizeText: typeof humanSize): string {
-  // A replay counts only to show that it is alive.
-  if (Step === 'replay') return '';
+  // A replay counts only to show that it is alive, and its last count stays while the tasks stop.
+  if (Step === 'replay' || Step === 'stop') return '';
   if (TotalBytes === 0) return CopiedBytes === 0 ? '' : `, ${sizeText(CopiedBytes)}`;
   const percent = Math.floor(100 * Math.min(1, CopiedBytes / TotalBytes));
   return `, ${sizeText(CopiedBytes)} of ${sizeText(TotalBytes)} (${percent}%)`;

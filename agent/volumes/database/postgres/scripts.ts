@@ -34,7 +34,8 @@ export function followCommand(chainId: string, address: string, port: number): s
 
 /** Prints the server's position, and that up to which the follower has synced its files. */
 export function positionsCommand(chainId: string, address: string, port: number): string[] {
-  const connection = `host=${address} port=${port} user=${ROLE} replication=true connect_timeout=2`;
+  // A busy server is slow to admit a client, and without a reply the range that can be restored does not grow.
+  const connection = `host=${address} port=${port} user=${ROLE} replication=true connect_timeout=15`;
   const commands = ['IDENTIFY_SYSTEM', `READ_REPLICATION_SLOT ${slotOf(chainId)}`];
   return ['psql', '-XAtw', ...commands.map((command) => `--command=${command}`), connection];
 }
