@@ -11,6 +11,7 @@ import { cgroupOf } from '../../../core/execs/usage.ts';
 import { removeFile, replaceFile } from '../../../core/linux/files/durable.ts';
 import { maybeReadText } from '../../../core/linux/files/maybe-read.ts';
 import { pathInRoot } from '../../../core/linux/files/root-path.ts';
+import { signalProcess } from '../../../core/linux/processes/process.ts';
 import { ProcessFamily } from '../../../core/linux/processes/process-family.ts';
 import type { Engine } from '../../../core/open-engine.ts';
 import type { VolumeDisk } from '../../disk.ts';
@@ -25,7 +26,7 @@ import type { DatabaseDriver, StartProgram } from './task-programs.ts';
 
 /** A second kind of database makes this a choice by `DatabaseLog.kind`. */
 const DRIVER: DatabaseDriver = POSTGRES;
-const SIGKILL = 9;
+const SIGTERM = 15;
 
 export function engineSources(
   engine: Pick<Engine, 'modules' | 'execs'>,
@@ -113,16 +114,18 @@ function programsIn(
     const { mark } = new ProcessFamily({ ...modules, group: cgroupOf(modules, container) });
     const streams = { attachStdin: true, attachStdout: true, attachStderr: true };
     const exec = execs.create(container.id, { cmd, user, env, mark, ...streams });
-    const { stdin, stdout, stderr, exit } = await execs.start(exec, signal);
+    const { stdin, stdout, stderr, exit, process: shell } = await execs.start(exec, signal);
     if (!stdin || !stdout || !stderr) throw new Error(`${cmd[0]} has no standard streams`);
+    const givenUp = Promise.withResolvers<number>();
     const kill = (): void => {
-      if (exec.exitCode === undefined) execs.signal(exec, SIGKILL);
-      stdout.destroy();
+      if (shell && exec.exitCode === undefined) signalProcess(shell, SIGTERM);
+      for (const stream of [stdin, stdout, stderr]) stream.destroy();
+      givenUp.resolve(128 + SIGTERM);
     };
     if (signal.aborted) kill();
     signal.addEventListener('abort', kill, { once: true });
     const forget = (): void => signal.removeEventListener('abort', kill);
     exit.then(forget, forget);
-    return { stdin, stdout, stderr, exit };
+    return { stdin, stdout, stderr, exit: Promise.race([exit, givenUp.promise]) };
   };
 }

@@ -15,7 +15,15 @@ export interface TaskProgram {
   readonly exit: Promise<number>;
 }
 
-/** Starts a program in the server's task, and kills it when the signal aborts. */
+/**
+ * Returns the command for a script that, on SIGTERM, ends only after its running child. An orphan goes to the task's first process,
+ * and PostgreSQL takes the failure of any child for a crash, and ends all sessions.
+ */
+export function script(text: string, ...args: readonly string[]): string[] {
+  return ['sh', '-c', `trap 'exit 143' TERM\n${text}`, 'sh', ...args];
+}
+
+/** Starts a `script` in the server's task. When the signal aborts, its shell gets SIGTERM, and nothing waits for its end. */
 export type StartProgram = (
   argv: readonly string[],
   opts: ProgramOpts,

@@ -5,7 +5,7 @@ import { syncToDisk } from '../../../../core/linux/files/durable.ts';
 import { pathInRoot } from '../../../../core/linux/files/root-path.ts';
 import { lacksTail } from '../../postgres/tail.ts';
 import type { ServerFacts, ServerProgress, ServerSession } from '../server.ts';
-import { type DatabaseDriver, runToEnd, type StartProgram, wordsOf } from '../task-programs.ts';
+import { type DatabaseDriver, runToEnd, type StartProgram, script, wordsOf } from '../task-programs.ts';
 import { claimObstacleIn, hasInclude, obstacleIn, settingIn } from './obstacles.ts';
 import { findLogin, type Login, Psql } from './psql.ts';
 import * as sql from './statements.ts';
@@ -37,9 +37,9 @@ export const POSTGRES: DatabaseDriver = {
   setting: { directory: sql.SETTING_DIRECTORY, name: sql.SETTING_FILE, textOf: sql.settingText },
 
   async reload(start, signal) {
-    const user = (await runToEnd(start(['sh', '-c', OWNER], {}, signal))).out.trim();
+    const user = (await runToEnd(start(script(OWNER), {}, signal))).out.trim();
     // A server that ends or begins meanwhile gets no signal, and needs none.
-    if (user !== '') await runToEnd(start(['sh', '-c', RELOAD], { user }, signal));
+    if (user !== '') await runToEnd(start(script(RELOAD), { user }, signal));
   },
 
   async connect(start, chainId, signal) {
@@ -170,7 +170,7 @@ class PostgresSession implements ServerSession {
   /** Returns false if the file is read-only. */
   async #edit(file: string, first: string, last: string): Promise<boolean> {
     const { start, signal } = this.#modules;
-    const argv = ['sh', '-c', EDIT, 'sh', file, first, last];
+    const argv = script(EDIT, file, first, last);
     const { exitCode, err } = await runToEnd(start(argv, { user: this.#login.user }, signal));
     if (exitCode !== 0 && exitCode !== READ_ONLY) throw new Error(`cannot change ${file}: ${wordsOf(err)}`);
     return exitCode === 0;

@@ -4,6 +4,7 @@ import {
   type ProgramOpts,
   runToEnd,
   type StartProgram,
+  script,
   type TaskProgram,
   textOf,
   wordsOf,
@@ -74,7 +75,7 @@ const AS_SENDER = ORDINARY.map((database) => `${database} replication=database`)
 
 /** Returns undefined unless the real server is ready. */
 export async function findLogin(start: StartProgram, signal: AbortSignal): Promise<Login | undefined> {
-  const { exitCode, out, err } = await runToEnd(start(['sh', '-c', LOCATE], {}, signal));
+  const { exitCode, out, err } = await runToEnd(start(script(LOCATE), {}, signal));
   if (exitCode !== 0) throw new Error(`cannot find PostgreSQL in the server's task: ${wordsOf(err)}`);
   if (out === '') return undefined;
   const [major, user = '', dataPath = '', logPath = '', port, host, role, password] = out.split('\0');
@@ -84,6 +85,8 @@ export async function findLogin(start: StartProgram, signal: AbortSignal): Promi
   if (!/^\d+:\d+$/.test(user)) throw new Error(`cannot read the owner of PGDATA: ${wordsOf(err)}`);
   const variables = {
     ...{ PGHOST: host, PGPORT: port, PGUSER: role, PGAPPNAME: 'shoal', PGCLIENTENCODING: 'UTF8' },
+    // Nothing else ends an attempt that Shoal has given up.
+    PGCONNECT_TIMEOUT: 30,
     ...(password && { PGPASSWORD: password }),
     PGOPTIONS: SESSION_SETTINGS.map((setting) => `-c ${setting}`).join(' '),
   };
@@ -110,7 +113,7 @@ export class Psql implements Disposable {
     signal: AbortSignal,
   ): Promise<Psql> {
     const databases = use === 'lasting' ? [...AS_SENDER, ...ORDINARY] : ORDINARY;
-    return new Psql(await start(['sh', '-c', PSQL, 'sh', ...databases], login, signal));
+    return new Psql(await start(script(PSQL, ...databases), login, signal));
   }
 
   /** Runs statements that together print one line of JSON, and returns its value. */
