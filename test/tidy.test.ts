@@ -123,7 +123,15 @@ const MODULES: Readonly<Record<string, Module>> = {
   'deploy/cli': { sees: ['proto'], packages: ['*'] },
   'deploy/console': {
     sees: ['proto'],
-    packages: ['preact', 'preact/hooks', 'htm', 'uplot', '@xterm/xterm', '@xterm/addon-fit'],
+    packages: [
+      'preact',
+      'preact/hooks',
+      'htm',
+      'uplot',
+      '@xterm/xterm',
+      '@xterm/addon-fit',
+      '@xterm/addon-unicode11',
+    ],
   },
   'deploy/console/model': { pure: true },
   'deploy/node/swarm/lifecycle/state.ts': { pure: true },

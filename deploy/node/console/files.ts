@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { failureReply } from '#proto/http/dispatch.ts';
 import type { CompleteReply } from '#proto/http/types.ts';
+import { manualPages } from './manual.ts';
 import { packageFile } from './modules.ts';
 import { openSite, type Site } from './site.ts';
 
@@ -52,6 +53,7 @@ async function openConsole(): Promise<Site> {
   return openSite({
     script: join(APP, 'main.ts'),
     preloads: [join(APP, 'shell/app.ts'), join(APP, 'views/overview/overview.ts')],
+    documents: await manualPages(),
     styles: [
       packageFile('uplot', 'uPlot.min.css'),
       packageFile('@xterm/xterm', '../css/xterm.css'),

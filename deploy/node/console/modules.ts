@@ -22,6 +22,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   uplot: 'uPlot.esm.js',
   '@xterm/xterm': 'xterm.mjs',
   '@xterm/addon-fit': 'addon-fit.mjs',
+  '@xterm/addon-unicode11': 'addon-unicode11.mjs',
 };
 /** Matches the imports that remain without types. The groups are the text before the specifier, and the specifier. */
 export const IMPORT =

@@ -14,6 +14,8 @@ interface SiteOpts {
   readonly preloads?: readonly string[];
   /** Sent as one file, in this order. */
   readonly styles: readonly string[];
+  /** Further pages in HTML, by URL. */
+  readonly documents?: ReadonlyMap<string, () => Promise<string>>;
 }
 
 interface SiteFile {
@@ -30,19 +32,21 @@ const STYLE = `${ASSETS}style.css`;
 const ICON = `${ASSETS}icon.svg`;
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '': 'text/html; charset=utf-8',
+  '.md': 'text/html; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.svg': 'image/svg+xml',
 };
 
 /** Returns the files of a page. Each is converted and compressed once, at its first request. */
-export async function openSite({ script, preloads = [], styles }: SiteOpts): Promise<Site> {
+export async function openSite({ script, preloads = [], styles, documents }: SiteOpts): Promise<Site> {
   const modules = await modulesOf(script);
   const texts = new Map<string, () => string | Promise<string>>([
     ['/', () => pageOf(moduleUrl(script), withNeeds([script, ...preloads].map(moduleUrl), modules))],
     [STYLE, async () => (await Promise.all(styles.map((path) => readFile(path, 'utf8')))).join('\n')],
     [ICON, () => readFile(join(import.meta.dirname, 'icon.svg'), 'utf8')],
     ...[...modules].map(([url, { text }]) => [url, text] as const),
+    ...(documents ?? []),
   ]);
   const files = new Map<string, Promise<SiteFile>>();
   return async (path, headers) => {
@@ -68,18 +72,35 @@ function withNeeds(urls: readonly string[], modules: ReadonlyMap<string, Browser
 
 /** The page names all modules, so that a browser asks for them at once and not level by level. */
 function pageOf(script: string, modules: readonly string[]): string {
+  const preloads = modules.map((url) => `<link rel="modulepreload" href="${url}">\n`).join('');
+  return htmlPage({
+    title: 'Shoal',
+    head: `${preloads}<script type="module" src="${script}"></script>`,
+    body: '<noscript>This page needs JavaScript.</noscript>',
+  });
+}
+
+/** Returns a page with the site's icon and styles. All arguments are HTML. */
+export function htmlPage({
+  title,
+  head = '',
+  body,
+}: {
+  readonly title: string;
+  readonly head?: string;
+  readonly body: string;
+}): string {
   return `<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Shoal</title>
+<title>${title}</title>
 <link rel="icon" href="${ICON}">
 <link rel="stylesheet" href="${STYLE}">
-${modules.map((url) => `<link rel="modulepreload" href="${url}">`).join('\n')}
-<script type="module" src="${script}"></script>
+${head}
 </head>
-<body><noscript>This page needs JavaScript.</noscript></body>
+<body>${body}</body>
 </html>
 `;
 }

@@ -48,7 +48,7 @@ function problemItem(problem: ProblemView): Content {
           <dt>Cause</dt><dd>${Cause}</dd>
           ${effects.length > 0 && html`<dt>Effects</dt>${effects}`}
           ${Effects.length > EFFECTS_MAX && html`<dd>and ${counted(Effects.length - EFFECTS_MAX, 'other')}</dd>`}
-          <dt>Help</dt><dd class="muted">${troubleshootingLink(Kind)}</dd>
+          <dt>Help</dt><dd><a href="/assets/${troubleshootingLink(Kind)}" target="_blank">Troubleshooting: ${Kind}</a></dd>
         </dl>
       </div>
       <div class="problem-next">${steps}</div>

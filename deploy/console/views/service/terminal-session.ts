@@ -1,4 +1,5 @@
 import { FitAddon } from '@xterm/addon-fit';
+import { Unicode11Addon } from '@xterm/addon-unicode11';
 import { Terminal } from '@xterm/xterm';
 import { prepared } from '#proto/api/client.ts';
 import { asApiError, request } from '../../client/api.ts';
@@ -57,6 +58,7 @@ async function exitCodeOf(id: string, signal: AbortSignal): Promise<number> {
 function openTerminal(element: HTMLElement, screenReaderMode: boolean, signal: AbortSignal): Terminal {
   const { fontFamily, backgroundColor: background, color: foreground } = getComputedStyle(element);
   const terminal = new Terminal({
+    allowProposedApi: true,
     fontFamily,
     fontSize: 13,
     minimumContrastRatio: 4.5,
@@ -65,6 +67,9 @@ function openTerminal(element: HTMLElement, screenReaderMode: boolean, signal: A
   });
   const fit = new FitAddon();
   terminal.loadAddon(fit);
+  // By its own table, of Unicode 6, an emoji gets one cell and covers the next character.
+  terminal.loadAddon(new Unicode11Addon());
+  terminal.unicode.activeVersion = '11';
   // A key that the terminal declines does what it does elsewhere: this one moves the focus.
   terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === 'Tab' && shiftKey));
   terminal.open(element);

@@ -2,6 +2,8 @@ import { gunzipSync } from 'node:zlib';
 import test from 'ava';
 import { consoleFile } from '#deploy/node/console/files.ts';
 import { encodedReply } from '#proto/http/write-reply.ts';
+import { troubleshootingLink } from '#proto/text/troubleshooting.ts';
+import { PROBLEM_KINDS } from '#proto/types/problem.ts';
 
 async function get(path: string, headers = {}): Promise<ReturnType<typeof encodedReply>> {
   return encodedReply(await consoleFile(path, headers));
@@ -38,9 +40,22 @@ test('files: other files of the program are not sent', async (t) => {
     'deploy/node/console/files.js',
     'manager/observe/status/replies.js',
     'package.json',
+    'docs/../README.md',
     '../package.json',
   ])
     t.is((await get(`/assets/${path}`)).status, 404, path);
+});
+
+test('files: the help of each problem, and each link on its page, leads to an anchor of the manual', async (t) => {
+  const base = new URL(`https://m1/assets/${troubleshootingLink('crash-loop')}`);
+  const page = (await get(base.pathname)).body.toString();
+  const links = [...page.matchAll(/<a href="(?!http)([^"]+)"/g)].map(([, href = '']) => href);
+  t.true(links.length > 50);
+  for (const href of [...PROBLEM_KINDS.map((kind) => `/assets/${troubleshootingLink(kind)}`), ...links]) {
+    const { pathname, hash } = new URL(href, base);
+    const { status, body } = await get(pathname);
+    t.true(status === 200 && (hash === '' || body.toString().includes(`id="${hash.slice(1)}"`)), href);
+  }
 });
 
 test('files: a reply is compressed only on request, and not repeated for its ETag', async (t) => {
