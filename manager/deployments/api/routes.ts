@@ -17,7 +17,6 @@ import { withSurvey } from '../../api/survey.ts';
 import { refuseDangers } from '../../control/acceptance.ts';
 import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
-import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
 import { refuseProblems } from '../control/deployments.ts';
@@ -112,7 +111,7 @@ function previewRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Ro
   return implement(
     'GET /shoal/stacks/{name}/preview',
     reads((view, { ref, caller }) => {
-      if (hasStack(wholeOf(view), ref) && !hasStack(view, ref))
+      if (wholeOf(view).stacks.get(ref)?.preview && !view.stacks.get(ref))
         throw new ShoalError(
           'FORBIDDEN',
           `preview ${ref} belongs to a project in which you have no role, so you can neither change nor remove it: ask an administrator`,
@@ -126,10 +125,6 @@ function previewRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Ro
       });
     }),
   );
-}
-
-function hasStack(view: StoreView, stack: string): boolean {
-  return view.stacks.get(stack) !== undefined || servicesOfStack(view, stack).length > 0;
 }
 
 function projectOfPreview(view: StoreView, stack: string, caller: Caller): string {

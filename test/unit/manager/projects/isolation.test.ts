@@ -161,7 +161,7 @@ test.serial('the objects of others are answered exactly like missing ones', asyn
   const requests = requestsOf(lab, referencesOf(lab, await planted(lab, 2)));
   // The name of a stack that others have is refused, while a free one is deployed.
   const takesName = ({ method, target }: Request): boolean =>
-    /^(POST \S+\/(plan|deployments)|GET \S+\/(images|preview))\?/.test(`${method} ${target}`);
+    /^(POST \S+\/(plan|deployments)|GET \S+\/images)\?/.test(`${method} ${target}`);
   for (const request of requests.filter(
     (each) => !/^(self|)$/.test(each.ref) && !each.target.includes('&name='),
   )) {
