@@ -6,6 +6,7 @@ import { troublesOf } from '#test/support/e2e/troubles.ts';
 import { JOURNAL_IMAGE, otherWorker, VolumeLab } from '#test/support/e2e/volume-lab.ts';
 import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { dropArriving } from '../../chaos/links.ts';
 
 /* Volumes as an operator sees them, through `docker` and `shoal`. Each test has services and volumes of its own. */
 
@@ -210,6 +211,9 @@ test.serial(
     const { node: source, container } = await lab.running('lost');
     const target = otherWorker(source);
 
+    // Without the cut, the lease keeper would report that the task still serves.
+    await using cut = new AsyncDisposableStack();
+    cut.use(await dropArriving(lab.swarm.node(source), ''));
     await lab.swarm.kill(source);
 
     const { Status } = await waitFor('a task waits', async () =>
@@ -220,6 +224,7 @@ test.serial(
     await lab.shoal('volume reset --yes lost');
     t.like(await lab.running('lost'), { node: target, journal: [target] });
 
+    await cut.disposeAsync();
     await lab.swarm.start(source);
     const { Path = '' } = await waitFor('the copy is set aside', async () =>
       (await lab.volume('lost')).Copies.find(({ Kind }) => Kind === 'aside'),
