@@ -134,9 +134,11 @@ export class StepRun implements AsyncDisposable {
     const isStaged = step === 'upload' && isStagedFor(local, this.#operation);
     const { mark } = (isStaged ? local.staging : local.folder) ?? {};
     const record = mark && { mark };
-    if (isStaged)
-      return { ...(await this.#callRunner({ ...disk.stagingPaths(name), isStaged }, signal)), ...record };
-    const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
+    const paths = isStaged
+      ? { ...disk.stagingPaths(name), isStaged }
+      : await disk.openStaging(name, { id, kind, stamp });
+    const result = await this.#callRunner({ ...paths, ...record }, signal);
+    if (isStaged) return { ...result, ...record };
     signal.throwIfAborted();
     const { completesStaging, isFinal } = STEPS[step];
     const later = completesStaging || isFinal ? await this.#modules.markWrites() : undefined;
@@ -227,7 +229,7 @@ export class StepRun implements AsyncDisposable {
   }
 
   async #callRunner(
-    paths: StagingPaths & Pick<StepJob, 'isStaged'>,
+    paths: StagingPaths & Pick<StepJob, 'isStaged' | 'mark'>,
     signal: AbortSignal,
   ): Promise<StepResult> {
     const { disk, runners, onProgress } = this.#modules;

@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import type { OperationStatus } from '#proto/types/volumes/volume.ts';
+import type { OperationStatus, WriteMark } from '#proto/types/volumes/volume.ts';
 import type { Staging } from './disk.ts';
 
 /** One step of an operation on a volume, for the node that does the work. */
@@ -17,6 +17,8 @@ export interface StepJob {
   readonly standbyPath?: string;
   /** In the step `upload` of a backup: the staging folder has the complete copy of this operation. */
   readonly isStaged?: boolean;
+  /** In a step that reads the data: the mark of the files that it reads. */
+  readonly mark?: WriteMark;
   readonly onProgress: (progress: Pick<OperationStatus, 'copiedBytes' | 'totalBytes'>) => void;
   /** Aborts when the operation has ended or reached another step, or the daemon stops. */
   readonly signal: AbortSignal;

@@ -137,12 +137,15 @@ const loadTasks = messageConverter<types.LoadTasks, wire.LoadTasks>('tasks of a 
 const copyCheck = messageConverter<types.CopyCheck, wire.CopyCheck>('check of copies', {
   sinceMs: uint64,
   witnesses: list(
-    messageConverter<types.Witness, wire.Witness>('witness', { nodeId, count: optional(uint64) }),
+    messageConverter<types.Witness, wire.Witness>('witness', {
+      nodeId: optional(nodeId),
+      count: optional(uint64),
+    }),
   ),
 });
 
 const newerCopy = messageConverter<types.NewerCopy, wire.NewerCopy>('newer copy', {
-  nodeId,
+  nodeId: optional(nodeId),
   generation: uint64,
 });
 

@@ -47,7 +47,7 @@ export function backupRunners(modules: BackupModules): Record<'prepare' | 'uploa
 }
 
 function subjectOfJob(
-  { volume, operation }: StepJob,
+  { volume, operation, mark }: StepJob,
   { volumesElsewhere, hostname }: RepositoryAccess,
 ): SaveRequest['of'] {
   const { stamp, startedAtMs, group = operation.pausesWith?.toSorted() } = operation;
@@ -55,6 +55,7 @@ function subjectOfJob(
   const stack = volume.labels?.[STACK_LABEL];
   return {
     volume: { name: volume.id, ...stamp },
+    ...(mark && { markCount: mark.count }),
     isMoved: volume.data?.movedFrom !== undefined,
     isForDeployment: operation.isForDeployment === true,
     ...(contents && { contents }),

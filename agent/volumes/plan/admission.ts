@@ -45,7 +45,7 @@ function awaitedForData(facts: VolumeFacts): string | undefined {
   if (data?.state === 'new') return `the managers to record volume ${name}`;
   if (isOutdated(facts)) return `a decision: ${outdatedData(name ?? '')}`;
   return awaitsWitnesses(data)
-    ? `the other nodes to confirm that they have no newer copy of volume ${name}`
+    ? `the check that no other node and no backup has a newer copy of volume ${name}`
     : undefined;
 }
 

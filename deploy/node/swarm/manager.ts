@@ -33,6 +33,7 @@ import type { Store, StoreView } from '#manager/store/view.ts';
 import { type CheckerModules, keepRepositoriesChecked } from '#manager/volumes/backups/checker.ts';
 import { type BackupKeeperModules, keepManagersBackedUp } from '#manager/volumes/backups/keeper.ts';
 import type { Repositories } from '#manager/volumes/backups/repositories.ts';
+import { keepWitnessesListed } from '#manager/volumes/backups/witness.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
@@ -210,6 +211,7 @@ function backupDuty(
     await Promise.all([
       afterTrial(() => keepManagersBackedUp(modules, signal), modules, signal),
       afterTrial(() => keepRepositoriesChecked(modules, signal), modules, signal),
+      keepWitnessesListed(modules, signal),
       keepRestoresTested({ ...modules, store, repositories, random, loads: manager.loads }, signal),
     ]);
   };

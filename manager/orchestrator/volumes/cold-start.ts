@@ -1,4 +1,3 @@
-import type { VolumeData } from '#proto/types/volumes/volume.ts';
 import type { Update } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withCopyCheck } from './copy-check.ts';
@@ -11,7 +10,7 @@ import { put } from './operations/operation.ts';
 /** Returns the leader's first write after a cold start. */
 export function coldStartUpdate(view: StoreView, nowMs: number): Update {
   const changed = [...view.volumes.all()].filter(hasData).flatMap((volume) => {
-    const data = withCopyCheck(view, heldDataOf(view, volume), nowMs);
+    const data = withCopyCheck(view, { ...volume, data: heldDataOf(view, volume) }, nowMs);
     return data === volume.data ? [] : { ...volume, data };
   });
   return {
@@ -21,7 +20,7 @@ export function coldStartUpdate(view: StoreView, nowMs: number): Update {
 }
 
 /** A node that is still silent may only be slow to boot. */
-function heldDataOf(view: StoreView, volume: Placed): VolumeData {
+function heldDataOf(view: StoreView, volume: Placed): Placed['data'] {
   const { action } = nodeLossPolicyOf(view, volume);
   const mayLoseWrites = action === 'standby' || action === 'restore';
   return mayLoseWrites && !volume.data.isHeldBack ? { ...volume.data, isHeldBack: true } : volume.data;

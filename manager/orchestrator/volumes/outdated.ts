@@ -62,8 +62,11 @@ export function outdatedText(view: StoreView, volume: VolumeRow): string {
   const { data, mark } = volume;
   const ownMs = dataFolderOf(volume)?.mark?.atMs;
   const node = data?.nodeId && nodeNameOf(view.nodes, data.nodeId);
-  if (data?.newerCopy)
-    return `node ${node} has returned with older data, as from a snapshot: ${nodeNameOf(view.nodes, data.newerCopy.nodeId)} has a copy with writes that it lacks`;
+  if (data?.newerCopy) {
+    const { nodeId } = data.newerCopy;
+    const copy = nodeId ? `${nodeNameOf(view.nodes, nodeId)} has a copy` : 'the repository has a backup';
+    return `node ${node} has returned with older data, as from a snapshot: ${copy} with writes that it lacks`;
+  }
   const follower = isBehindLog(volume) && volume.log?.chain?.nodeId;
   if (follower)
     return `node ${node} has returned with older data, as from a snapshot: the log on ${nodeNameOf(view.nodes, follower)} has transactions that it lacks`;

@@ -34,6 +34,7 @@ export function tagsOf(subject: BackupSubject): string[] {
   const { volume, isLive, isMoved, imagesId, moment, stack, contents, line } = subject;
   const more = [
     volume && `generation=${volume.generation}`,
+    subject.markCount !== undefined && `mark=${subject.markCount}`,
     isLive && 'live',
     isMoved && 'moved',
     subject.isForDeployment && 'deployment',
@@ -80,11 +81,13 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
   if (name === undefined || uid === undefined) return undefined;
   const contents = BACKUP_CONTENTS.find((word) => tags.includes(word));
   const hostname = tags.find((tag) => tag.startsWith('hostname='))?.slice('hostname='.length);
+  const markCount = tags.find((tag) => /^mark=\d{1,15}$/.test(tag))?.slice('mark='.length);
   const base = baseOf(tags);
   return {
     ...cluster,
     ...(base && { base }),
     volume: { name, uid, generation: Number(generation) || 0 },
+    ...(markCount && { markCount: Number(markCount) }),
     ...(tags.includes('live') && { isLive: true }),
     ...(tags.includes('moved') && { isMoved: true }),
     ...(tags.includes('deployment') && { isForDeployment: true }),

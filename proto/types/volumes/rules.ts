@@ -80,7 +80,7 @@ export function nodesOf({
   return [...new Set([...all, ...(data?.copyCheck?.witnesses ?? [])].flatMap((each) => each?.nodeId ?? []))];
 }
 
-/** Whether tasks and copies wait until other nodes have confirmed that they have nothing newer. */
+/** Whether tasks and copies wait until other nodes and the repository have shown that they have nothing newer. */
 export function awaitsWitnesses(data: VolumeData | undefined): boolean {
   return data?.copyCheck?.witnesses.some(({ count }) => count === undefined) ?? false;
 }

@@ -7,6 +7,8 @@ import type { VolumeBackup, VolumeStamp } from './volume.ts';
 export interface BackupSubject extends Writer {
   /** Absent for the managers' state and its images. */
   readonly volume?: VolumeStamp & { readonly name: string };
+  /** The `count` of the data's mark when its files were read; absent before release 0.7.0. */
+  readonly markCount?: number;
   /** The files were read while tasks wrote to them. */
   readonly isLive?: boolean;
   /** The volume's generation continues the one before it, because a move has made it. */

@@ -142,20 +142,22 @@ export interface VolumeData {
 }
 
 export interface NewerCopy {
-  readonly nodeId: NodeId;
+  /** Absent for a backup. */
+  readonly nodeId?: NodeId;
   readonly generation: number;
 }
 
-/** The only manager has started with the data. If that was from a snapshot, only other nodes can know. */
+/** The only manager has started with the data. If that was from a snapshot, only other nodes and the backups can know. */
 export interface CopyCheck {
   readonly sinceMs: number;
-  /** The nodes that have not reported since. Never empty. */
+  /** Those that have not reported since. Never empty. */
   readonly witnesses: readonly Witness[];
 }
 
 export interface Witness {
-  readonly nodeId: NodeId;
-  /** The count of the data's mark when tasks stopped waiting for this node. Absent while they wait. */
+  /** Absent for the repository of the volume's backups. */
+  readonly nodeId?: NodeId;
+  /** The count of the data's mark when tasks stopped waiting for this witness. Absent while they wait. */
   readonly count?: number;
 }
 

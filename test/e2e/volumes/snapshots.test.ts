@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '#deploy/local/lan.ts';
 import { JOURNAL_IMAGE, VolumeLab } from '#test/support/e2e/volume-lab.ts';
@@ -71,6 +71,18 @@ releaseTest(
     t.deepEqual((await lab.running('db')).journal, [...newest, 'w1']);
   },
 );
+
+releaseTest('snapshot of the only manager from before a backup: that backup is offered', async (t) => {
+  await using lab = await VolumeLab.open('snp');
+  const [repository, password] = [join(lab.folder, 'repository'), join(lab.folder, 'password')];
+  writeFileSync(password, 'a password for the backups');
+  await lab.shoal(`backup enable ${repository} --password-file ${password} --schedule @yearly`);
+  const newest = await returnAfter(lab, () => lab.shoal('volume backup db'));
+  t.regex(await untilOutdated(lab), /next: +shoal volume restore db/);
+  t.is(journalOn(lab, 'm1').length, newest.length - 2, 'no task has started with the old data');
+  await lab.shoal('volume restore db --yes');
+  t.deepEqual((await lab.running('db')).journal, newest);
+});
 
 releaseTest('snapshot of a disk that has only the files of a volume: the task waits', async (t) => {
   await using lab = await VolumeLab.open('snp');

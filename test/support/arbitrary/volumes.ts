@@ -101,10 +101,10 @@ const data = object<types.VolumeData>(
     isHeldBack: flag,
     isKept: flag,
     copyCheck: object<types.CopyCheck>(
-      { sinceMs: count, witnesses: shortList(object<types.Witness>({ nodeId }, { count })) },
+      { sinceMs: count, witnesses: shortList(object<types.Witness>({}, { nodeId, count })) },
       {},
     ),
-    newerCopy: object<types.NewerCopy>({ nodeId, generation: count }, {}),
+    newerCopy: object<types.NewerCopy>({ generation: count }, { nodeId }),
     replacement,
     pendingLoad,
   },

@@ -28,6 +28,7 @@ import {
   outcomeOf,
   type PutVolume,
   put,
+  replacingStampOf,
   settingLabelsOf,
   settingsOfVolume,
   type VolumeRow,
@@ -201,7 +202,7 @@ export function startReplacement(
       kind === 'reset'
         ? ({ kind, step: 'stop' } as const)
         : { ...firstStepOfRestore({ volume: volume.id }, targets.get(volume.id)), ...asGroup(volumes) };
-    return put(begun(volume, { ...common, ...first, stamp: nextGeneration(volume.data.stamp) }, nowMs));
+    return put(begun(volume, { ...common, ...first, stamp: replacingStampOf(volume.data) }, nowMs));
   });
 }
 
@@ -231,7 +232,7 @@ export function startFailover(
   return volumes.map((volume) => {
     const [{ standby, data }, replay] = [volume, replays.get(volume.id)];
     assert(standby !== undefined, 'a failover has a standby copy');
-    const own = { ...common, nodeId: standby.nodeId, standby, stamp: nextGeneration(data.stamp) };
+    const own = { ...common, nodeId: standby.nodeId, standby, stamp: replacingStampOf(data) };
     return put(begun(volume, replay ? { ...own, replay } : own, nowMs));
   });
 }

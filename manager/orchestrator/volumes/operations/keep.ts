@@ -5,7 +5,7 @@ import type { StoreView } from '../../../store/view.ts';
 import { isOutdated, oldDataAcceptanceOf, outdatedText } from '../outdated.ts';
 import { hasData, type Placed, whyBusy } from './begin.ts';
 import { groupOf } from './group.ts';
-import { nextGeneration, nextOperationId, type PutVolume, put, withdrawn } from './operation.ts';
+import { nextOperationId, type PutVolume, put, replacingStampOf, withdrawn } from './operation.ts';
 import { type AcceptRequest, checkFor, findVolume } from './requests.ts';
 
 /**
@@ -36,12 +36,11 @@ export function keepOlderData(
 
 /** A new generation, so that no other snapshot passes for it. It counts as a restore, so that migrations run again. */
 function keptDataOf(volume: Placed, operationId: number, nowMs: number): VolumeData {
-  const { nodeId, stamp, replacement, newerCopy } = volume.data;
-  const generation = Math.max(stamp.generation, newerCopy?.generation ?? 0);
+  const { nodeId, replacement } = volume.data;
   const earlier = rewindsOf(replacement).slice(0, EARLIER_REWINDS_MAX);
   const asOfMs = Math.min(nowMs, dataFolderOf(volume)?.mark?.atMs ?? 0);
   return {
-    ...{ nodeId, stamp: nextGeneration({ ...stamp, generation }), state: 'found', isKept: true },
+    ...{ nodeId, stamp: replacingStampOf(volume.data), state: 'found', isKept: true },
     replacement: {
       kind: 'restore',
       operationId,

@@ -14,6 +14,7 @@ import type {
   Replacement,
   StandbyCopy,
   Volume,
+  VolumeData,
   VolumeOperation,
   VolumeOutcome,
   VolumeStamp,
@@ -77,6 +78,11 @@ export function nextOperationId(view: StoreView, volumes: readonly VolumeRow[]):
 
 export function nextGeneration({ uid, generation }: VolumeStamp): VolumeStamp {
   return { uid, generation: generation + 1 };
+}
+
+/** Returns the stamp of files that replace the data. A snapshot of the only manager may have forgotten later generations. */
+export function replacingStampOf({ stamp, newerCopy }: VolumeData): VolumeStamp {
+  return nextGeneration({ ...stamp, generation: Math.max(stamp.generation, newerCopy?.generation ?? 0) });
 }
 
 export function begun(volume: VolumeRow, operation: NewOperation, nowMs: number): VolumeRow {

@@ -14,7 +14,7 @@ import { groupOf } from './group.ts';
 import { findLoss } from './losses.ts';
 import { lossOf, whyNoTarget } from './nodes.ts';
 import type { OperationContext } from './operation.ts';
-import { begun, isOperating, nextGeneration, nextOperationId, put, withdrawn } from './operation.ts';
+import { begun, isOperating, nextOperationId, put, replacingStampOf, withdrawn } from './operation.ts';
 import type { Started } from './requests.ts';
 import { checkFor, findVolume, NOT_FOLLOWED, nodeForNewData, REQUESTED, started } from './requests.ts';
 import { chooseTarget } from './target.ts';
@@ -67,7 +67,7 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
       context,
     );
     nodes.set(company, nodeId);
-    const stamp = volume.data ? nextGeneration(volume.data.stamp) : first;
+    const stamp = volume.data ? replacingStampOf(volume.data) : first;
     return begun(
       volume,
       { ...common, nodeId, stamp, ...firstStepOfRestore(restoreFrom, logTargetOf(item, items)) },

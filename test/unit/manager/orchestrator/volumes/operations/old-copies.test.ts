@@ -2,6 +2,7 @@ import test from 'ava';
 import { hasDataTrouble } from '#manager/observe/status/problems/data-trouble.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { coldStartUpdate } from '#manager/orchestrator/volumes/cold-start.ts';
+import { withListedBackups } from '#manager/orchestrator/volumes/copy-check.ts';
 import { volumeDifferences } from '#manager/orchestrator/volumes/difference.ts';
 import { keepOlderData } from '#manager/orchestrator/volumes/operations/keep.ts';
 import { beginBackup, beginFailover, beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
@@ -14,6 +15,7 @@ import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { awaitsWitnesses } from '#proto/types/volumes/rules.ts';
+import type { StoredBackup } from '#proto/types/volumes/stored-backup.ts';
 import type { VolumeStamp, WriteMark } from '#proto/types/volumes/volume.ts';
 import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
@@ -194,6 +196,69 @@ test('a node that has reported since the start cannot stop a volume with a later
   lab.reportOf(third, { hasStandby: true, standbyMark: lab.markOf(99) });
   t.like(lab.volume('data'), { mark: { count: 5 }, standby: { nodeId: lab.other } });
 });
+
+const WRITER = { clusterId: 'cluster', epoch: 1, repository: '/backups' };
+
+/** The only manager has started with the mark 5, and only the repository has not responded. */
+function awaitingRepository() {
+  const { lab, waits } = restarted(REPOSITORY);
+  for (const node of ['b', 'c']) lab.reportOf(node, {});
+  const [volume, startMs] = [{ name: 'data', ...lab.markOf(1) }, lab.nowMs];
+  const list = (...backups: Partial<StoredBackup>[]): void => {
+    const stored = backups.map((each, index) => ({
+      ...WRITER,
+      id: `b${index}`,
+      atMs: startMs - 1,
+      volume,
+      ...each,
+    }));
+    lab.changeVolume('data', (row) => withListedBackups(row, stored, WRITER));
+    lab.settle();
+  };
+  return { lab, waits, list, volume };
+}
+
+test('start of the only manager: tasks wait for the repository, and no backup of other data stops them', (t) => {
+  const { lab, waits, list, volume } = awaitingRepository();
+  t.true(waits());
+  list(
+    {},
+    { markCount: 5 },
+    { markCount: 9, volume: { ...volume, uid: 'removed' } },
+    { markCount: 9, epoch: 2, line: { id: 'drill', ancestors: [] } },
+  );
+  t.like(lab.volume('data'), { data: { copyCheck: undefined, newerCopy: undefined }, mark: { count: 5 } });
+});
+
+test('snapshot of the only manager from before a backup: that backup is offered', (t) => {
+  const { lab, list } = awaitingRepository();
+  list({ markCount: 4 }, { markCount: 20 });
+  t.like(lab.volume('data'), { mark: { count: 20 }, lastBackup: { id: 'b1' } });
+  lab.reportMark(5, true);
+  t.is(lab.problem?.next, 'shoal volume restore data');
+});
+
+test('snapshot of the only manager from before a restore: the next generation outranks that of the backup', (t) => {
+  const { lab, list, volume } = awaitingRepository();
+  list({ markCount: 1, volume: { ...volume, generation: 3 } });
+  t.is(lab.problem?.next, 'shoal volume restore data');
+  lab.request((view, context) => beginRestore(view, { items: [{ volume: 'data' }] }, context));
+  t.is(lab.volume('data').operation?.stamp.generation, 4);
+});
+
+for (const [when, laterMs, cause] of [
+  ['before', -1, /the repository has a backup with writes that it lacks/],
+  ['after', 1, /^$/],
+] as const)
+  test(`start of the only manager: tasks wait 30 seconds for the repository, whose late listing has a backup from ${when} the start`, (t) => {
+    const { lab, waits, list } = awaitingRepository();
+    const atMs = (lab.volume('data').data?.copyCheck?.sinceMs ?? 0) + laterMs;
+    lab.advance(30_000);
+    t.false(waits());
+    lab.reportMark(50);
+    list({ markCount: 20, atMs });
+    t.regex(lab.problem?.cause ?? '', cause);
+  });
 
 test('cold start: a node that has not reported since is never replaced by itself, but after its report it is', (t) => {
   const lab = new Lab();
