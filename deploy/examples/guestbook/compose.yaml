@@ -36,7 +36,7 @@ services:
 volumes:
   data:
     labels:
-      shoal.volume.standby: 1m
+      shoal.volume.database: postgres
       shoal.volume.on-node-loss: standby
 
 secrets:

@@ -129,21 +129,17 @@ async function change(t: ExecutionContext, scene: Scene): Promise<void> {
   t.deepEqual(failures, []);
 }
 
-async function loseServer(
-  t: ExecutionContext,
-  { reader, laptop, servers }: Scene,
-  signedAtMs: number,
-): Promise<void> {
-  reader.lost = await waitFor('the standby copy has the entry', async () => {
+async function loseServer(t: ExecutionContext, { reader, laptop, servers }: Scene): Promise<void> {
+  reader.lost = await waitFor('the volume says "no loss"', async () => {
     const { Node, Standby } = await databaseVolume(laptop);
-    return Date.parse(Standby?.At ?? '') > signedAtMs && Node;
+    return Standby?.NoLoss && Node;
   });
   await reader.follow('Test the failover');
+  await sql(laptop, 'insert into entries (text) values (42)');
   await servers[Number(reader.lost.at(-1)) - 1]?.switchOff('power cut');
   const afterLoss = await reader.follow('Test the failover', [1, 2]);
   t.regex(afterLoss, new RegExp(`<p>Hello</p>.*manager ${reader.lost} is down`, 's'));
-  t.regex(afterLoss, /shoal volume acknowledge guestbook_data/);
-  t.notRegex(afterLoss, /is split/);
+  t.notRegex(afterLoss, /is split|acknowledge/);
   await waitFor(
     'status has only warnings',
     async () => (await laptop.output('shoal status >/dev/null || echo $?')) === '1',
@@ -157,8 +153,7 @@ async function replaceServer(t: ExecutionContext, { reader, laptop }: Scene): Pr
     return /^Nodes: +3 ready; managers/m.test(text) && text;
   });
   t.log(status);
-  t.notRegex(status, /acknowledge/);
-  t.is(await sql(laptop, 'select text from entries'), 'Hello');
+  t.is(await sql(laptop, 'select text from entries order by id'), 'Hello\n42');
 }
 
 const SERVERS: Record<Tools, readonly [ServerKind, ServerKind, ServerKind]> = {
@@ -195,10 +190,9 @@ test.serial(
     const scene = await openScene(t, 'GNU', sshRoot);
     await rentServer(scene, 5, 'nat');
     await reachFirstPage(t, scene);
-    const signedAtMs = Date.now();
     await turnOnBackups(t, scene);
     await change(t, scene);
-    await loseServer(t, scene, signedAtMs);
+    await loseServer(t, scene);
     await replaceServer(t, scene);
     scene.reader.logTimes('The rest');
     t.deepEqual([...scene.reader.unread], []);

@@ -11,7 +11,7 @@ import type { Fleet } from './fleet.ts';
 import { buildPostgres } from './guestbook-images.ts';
 import type { RowWriter } from './row-writer.ts';
 
-/* PostgreSQL with the labels of docs/start/production.md, on the cluster of the laptop's login. */
+/* PostgreSQL with a standby copy and automatic failover, on the cluster of the laptop's login. */
 
 export const PASSWORD = 'horse';
 export const WAIT_MS_MAX = 4 * MINUTE_MS;
