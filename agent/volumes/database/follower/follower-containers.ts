@@ -27,7 +27,7 @@ const CHAIN_LABEL = 'chain';
 const SPEC_LABEL = 'spec';
 const NOBODY = { uid: 65_534, gid: 65_534 };
 /** Longer than an attempt to connect takes. */
-const RECENT_MS = 4_000;
+const RECENT_MS = 6_000;
 const CATCH_UP_MS_MAX = 20_000;
 const POSITIONS_BYTES_MAX = 4_096;
 

@@ -24,7 +24,7 @@ done`;
 export function followCommand(chainId: string, address: string, port: number): string[] {
   const connection = [
     `host=${address} port=${port} user=${ROLE} application_name=${slotOf(chainId)}`,
-    'connect_timeout=2 tcp_user_timeout=5000 keepalives_idle=2 keepalives_interval=1 keepalives_count=3',
+    'connect_timeout=4 tcp_user_timeout=5000 keepalives_idle=2 keepalives_interval=1 keepalives_count=3',
     "options='-c wal_sender_timeout=5s'",
   ];
   const options = ['--synchronous', '--no-loop', '--no-password', '--status-interval=1'];
