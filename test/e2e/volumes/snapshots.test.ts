@@ -79,9 +79,10 @@ releaseTest('snapshot of the only manager from before a backup: that backup is o
   await lab.shoal(`backup enable ${repository} --password-file ${password} --schedule @yearly`);
   const newest = await returnAfter(lab, () => lab.shoal('volume backup db'));
   t.regex(await untilOutdated(lab), /next: +shoal volume restore db/);
-  t.is(journalOn(lab, 'm1').length, newest.length - 2, 'no task has started with the old data');
+  t.deepEqual(journalOn(lab, 'm1'), newest.slice(0, -1), 'no task has started with the old data');
   await lab.shoal('volume restore db --yes');
-  t.deepEqual((await lab.running('db')).journal, newest);
+  const { node, journal } = await lab.running('db');
+  t.deepEqual(journal, [...newest, node]);
 });
 
 releaseTest('snapshot of a disk that has only the files of a volume: the task waits', async (t) => {
