@@ -78,7 +78,7 @@ export const PARTS: readonly Part[] = [
     name: 'projects',
     files: ['release/{everyday-commands,generated-projects}'],
     load: { cpus: 1 },
-    prepare: [installNewestClients],
+    prepare: [installNewestClients, fetchDockerd],
   },
   { name: 'gallery', files: ['release/gallery/*'], ...GALLERY },
   { name: 'restores', files: ['release/restores/*'], ...GALLERY },
