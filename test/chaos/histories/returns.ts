@@ -30,7 +30,8 @@ export async function coldStart(history: History, { order }: ColdStart): Promise
 
 /** Nothing writes after the removal, so not even a failover may lose a write. */
 export async function removeAndDeploy(history: History, { what, failsOver }: Removal): Promise<void> {
-  const volumes = await history.writtenVolumes();
+  // Without the service, nothing ties them together, so each needs a failover of its own.
+  const volumes = await history.operator.volumes();
   const node = volumes[0]?.Node ?? '';
   await history.operator.run(what === 'stack' ? 'shoal stack rm shop' : 'docker service rm shop_db');
   if (failsOver && node !== 'm1') await failOverUnused(history, node, volumes);
