@@ -10,7 +10,7 @@ import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
-/* The commands of docs/reference/installation.md for npm, on the last commit. npm fetches the dependencies from its registry. */
+/* The commands of docs/start/install.md for npm, on the last commit. npm fetches the dependencies from its registry. */
 
 const REPO = join(import.meta.dirname, '../..');
 const NOBODY = 65_534;

@@ -5,9 +5,10 @@ import { enableAccess, Laptop } from '#test/support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 
-/* Runs the files and commands of docs/guides/staging.md on two clusters. */
+/* Runs the files and commands of docs/guides/ci.md#staging-and-production on two clusters. */
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/guides/staging.md'), 'utf8');
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/guides/ci.md'), 'utf8');
+const SECTION = PAGE.split(/^## /m).find((text) => text.startsWith('Staging and production\n')) ?? '';
 const ONE_NODE = { managers: 1, workers: 0 };
 
 /** Checks the exit status, and returns all output. */
@@ -48,7 +49,7 @@ async function logIn(laptop: Laptop, context: string, cluster: E2eCluster): Prom
 }
 
 async function followPage(t: ExecutionContext, run: Shell, directory: string): Promise<void> {
-  for (const [, kind, text = ''] of PAGE.matchAll(/^```(\w+)\n(.*?)\n```/gms)) {
+  for (const [, kind, text = ''] of SECTION.matchAll(/^```(\w+)\n(.*?)\n```/gms)) {
     const [first = '', ...rest] = text.split('\n');
     if (kind === 'sh') for (const line of [first, ...rest]) await run(line);
     else if (kind === 'console') t.is(await run(first.slice('$ '.length), 1), rest.join('\n'));

@@ -11,10 +11,7 @@ function textOf(name: string): string {
 
 test('version: package.json and the files and images named in the manual have that of the program', (t) => {
   t.is((JSON.parse(textOf('package.json')) as { version: string }).version, SHOAL_VERSION);
-  const named = ['docs/start/install.md', 'docs/reference/installation.md']
-    .map(textOf)
-    .join('')
-    .matchAll(/shoald?[-_:](\d+\.\d+\.\d+)/g);
+  const named = textOf('docs/start/install.md').matchAll(/shoald?[-_:](\d+\.\d+\.\d+)/g);
   const versions = new Set([...named].map(([, version]) => version));
   t.deepEqual(versions, new Set([SHOAL_VERSION]));
 });
