@@ -111,7 +111,7 @@ function checkCrun({ crunVersion: version }: MachineFacts): Finding[] {
     {
       level: 'warning',
       what: `crun ${version} ${fault}`,
-      advice: `${remedy}; see docs/reference/isolation.md`,
+      advice: `${remedy}; see docs/concepts/isolation.md#advisories-of-crun-and-runc`,
     },
   ];
   if (version !== undefined && isOlder(version, '1.15'))

@@ -183,5 +183,5 @@ const WITH_CLASSIC_BUILDER: Rules = {
     shoal === peer.replace(/"-e?c"\]$/, (end) => `${end.slice(0, -1)},""]`),
 };
 
-/** Differences that are meant, by the words with which docs/reference/builds.md lists them. */
+/** Differences that are meant, by the words with which docs/guides/builds.md lists them. */
 export const KNOWN_DIFFERENCES = { buildkit: WITH_BUILDKIT, classic: WITH_CLASSIC_BUILDER } as const;

@@ -42,7 +42,7 @@ test('shrink: removes the instructions, flags, options and files that the failur
 });
 
 test('known differences: the manual lists each one that the comparison excuses', (t) => {
-  const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/builds.md'), 'utf8');
+  const page = readFileSync(join(import.meta.dirname, '../../../docs/guides/builds.md'), 'utf8');
   for (const name of Object.values(KNOWN_DIFFERENCES).flatMap(Object.keys))
     t.true(page.includes(`\n| ${name}`), name);
 });
