@@ -61,7 +61,7 @@ releaseTest('a volume is backed up, restored under another name, and restored in
 
 releaseTest('a drill restores the data on a spare machine', async (t) => {
   await using lab = await SwarmLab.open('ebr', 1, 0);
-  const reader = new ShopReader(lab, 'guides/restore-drills.md', home);
+  const reader = new ShopReader(lab, 'guides/disaster-recovery.md', home);
   await reader.run('docker swarm leave --force');
   await reader.follow('Run a drill');
   t.is(await reader.inTask('m1', 'ls /data; cat /data/orders'), 'orders\n503');
@@ -69,7 +69,7 @@ releaseTest('a drill restores the data on a spare machine', async (t) => {
 
 releaseTest('new machines restore the whole cluster, and its task never starts empty', async (t) => {
   await using lab = await SwarmLab.open('ebq', 1, 1);
-  const reader = new ShopReader(lab, 'reference/cluster-restore.md', home);
+  const reader = new ShopReader(lab, 'guides/disaster-recovery.md', home);
   for (const node of ['w1', 'm1']) await outputOf(lab.docker(node, 'swarm', 'leave', '--force'));
 
   await reader.run(

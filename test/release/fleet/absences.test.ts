@@ -59,7 +59,7 @@ async function recoverFromPowerCut(t: ExecutionContext, fleet: Fleet, rows: RowW
     [],
   );
   t.regex((await fleet.laptop.run('shoal', 'status')).out, /shop_data may lack the writes/);
-  for (const block of pageBlocks('guides/lost-writes.md').get('Copy the missing rows') ?? [])
+  for (const block of pageBlocks('guides/databases.md').get('Copy the missing rows') ?? [])
     await fleet.laptop.output('bash', '-ec', block);
   t.deepEqual(await rows.missing(), []);
   t.notRegex((await fleet.laptop.run('shoal', 'status')).out, /may lack/);

@@ -143,7 +143,7 @@ releaseTest('without "backup enable", the first backup of the managers creates b
 test("the manual's two ways to the volumes' password agree with the managers", async (t) => {
   await using lab = await PasswordLab.open();
   const root = join(import.meta.dirname, '../../../..');
-  const page = readFileSync(join(root, 'docs/reference/backups.md'), 'utf8');
+  const page = readFileSync(join(root, 'docs/guides/backups.md'), 'utf8');
   writeFileSync(join(lab.backups.folder, 'shoal-backup-password'), `${PASSWORD}\n`);
   const env = { HOME: lab.backups.folder, PATH: `${root}/deploy/bin:${process.env['PATH']}` };
   for (const command of ['shoal backup volumes-password', /^openssl kdf .*/m.exec(page)?.[0] ?? 'false'])
