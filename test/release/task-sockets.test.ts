@@ -6,7 +6,7 @@ import { answer, PROMETHEUS, startTool } from '#test/support/e2e/host-tools.ts';
 import { startService } from '#test/support/e2e/task-sockets.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/* Real programs on a worker, without root, with the labels of docs/guides/task-socket.md. */
+/* Real programs on a worker, without root, with the labels of docs/guides/access.md. */
 
 const TRAEFIK = process.env['SHOAL_TEST_TRAEFIK'];
 

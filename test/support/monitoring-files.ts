@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 
 const REPO = join(import.meta.dirname, '../..');
-const MANUAL = readFileSync(join(REPO, 'docs/guides/prometheus.md'), 'utf8');
+const MANUAL = readFileSync(join(REPO, 'docs/guides/monitoring.md'), 'utf8');
 
 export const RULES_FILE = join(REPO, 'deploy/package/monitoring/prometheus-rules.yml');
 

@@ -10,7 +10,7 @@ import { answer, PROMETHEUS, startTool } from '#test/support/e2e/host-tools.ts';
 import { dashboardQueries, manualConfigs, otherQueries, RULES_FILE } from '#test/support/monitoring-files.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/* The configurations, rules and queries of docs/guides/prometheus.md, with Debian's Prometheus. */
+/* The configurations, rules and queries of docs/guides/monitoring.md, with Debian's Prometheus. */
 
 const withPrometheus = existsSync(PROMETHEUS) ? test.serial : test.skip;
 const promtool = (...args: string[]) => promisify(execFile)(join(dirname(PROMETHEUS), 'promtool'), args);

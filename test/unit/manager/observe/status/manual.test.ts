@@ -14,7 +14,7 @@ test('status: every kind of problem links to one section of the troubleshooting 
   }
 });
 
-test('status: the reference lists exactly the kinds of problems that exist', (t) => {
-  const listed = read('docs/reference/problems.md').match(/(?<=^\| `)[a-z-]+/gm) ?? [];
+test('status: the manual lists exactly the kinds of problems that exist', (t) => {
+  const listed = read('docs/guides/status.md').match(/(?<=^\| `)[a-z-]+/gm) ?? [];
   t.deepEqual(listed.toSorted(), PROBLEM_KINDS.toSorted());
 });
