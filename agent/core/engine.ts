@@ -110,7 +110,9 @@ export interface LogOpts {
   /** Wall clock in nanoseconds. */
   readonly sinceNs?: bigint;
   readonly untilNs?: bigint;
-  /** Number of lines to return from the end. */
+  /** The times select each part of a line by itself, for a reader that continues within a line. */
+  readonly cutsLines?: boolean;
+  /** Number of lines to return from the end. It counts the lines of both streams, as dockerd does. */
   readonly tail?: number;
 }
 
@@ -258,7 +260,8 @@ export interface Containers {
   counters(id: string): ContainerCounters | undefined;
   /** Returns all containers with this label, and with this value if one is given. */
   withLabel(label: string, value?: string): ContainerSummary[];
-  logs(idOrName: string, opts: LogOpts, signal?: AbortSignal): AsyncIterable<LogRecord>;
+  /** Yields the output in batches. An empty batch shows that a search goes on. */
+  logs(idOrName: string, opts: LogOpts, signal?: AbortSignal): AsyncIterable<readonly LogRecord[]>;
 }
 
 /** The image that a reference names at this moment. */

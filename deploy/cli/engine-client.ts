@@ -45,6 +45,15 @@ export function apiLines<Of extends Line>(
   return client.lines(...requestOf(line, ...args));
 }
 
+/** Like `apiLines`, in batches. */
+export function apiLineBatches<Of extends Line>(
+  client: Pick<EngineClient, 'lineBatches'>,
+  line: Of,
+  ...args: ArgList<Of>
+): AsyncGenerator<LineOf<Of>[]> {
+  return client.lineBatches(...requestOf(line, ...args));
+}
+
 /** Opens a connection to a daemon. */
 export type Dial = () => Promise<Duplex>;
 
@@ -113,15 +122,20 @@ export class EngineClient {
 
   /** Yields the JSON lines of a streaming response, for example of a build or of events. */
   async *lines<T>(method: string, path: string, opts: CallOpts = {}): AsyncGenerator<T> {
+    for await (const batch of this.lineBatches<T>(method, path, opts)) yield* batch;
+  }
+
+  /** Like `lines`, but yields the lines that have arrived together at once. */
+  async *lineBatches<T>(method: string, path: string, opts: CallOpts = {}): AsyncGenerator<T[]> {
     let rest = '';
     const response = await this.open(method, path, opts);
     response.setEncoding('utf8');
     for await (const chunk of response) {
       const parts = (rest + chunk).split('\n');
       rest = parts.pop() ?? '';
-      for (const line of parts) if (line.trim() !== '') yield JSON.parse(line) as T;
+      yield parts.filter((line) => line.trim() !== '').map((line) => JSON.parse(line) as T);
     }
-    if (rest.trim() !== '') yield JSON.parse(rest) as T;
+    if (rest.trim() !== '') yield [JSON.parse(rest) as T];
   }
 
   /** Returns the response body as a stream after the headers have arrived. */

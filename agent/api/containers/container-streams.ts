@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream';
 import { invalid } from '#proto/base/errors.ts';
 import { skipBody } from '#proto/http/body.ts';
 import { type ApiRequest, boolQuery, type Reply, streamReply } from '#proto/http/types.ts';
+import { joinFrames, type LogFrame } from '#proto/logs/frames.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
 import type { LogOpts, LogRecord } from '../../core/engine.ts';
@@ -59,14 +60,19 @@ interface LogShape {
   readonly details: string | undefined;
 }
 
-async function* shaped(records: AsyncIterable<LogRecord>, shape: LogShape): AsyncGenerator<Uint8Array> {
+async function* shaped(
+  batches: AsyncIterable<readonly LogRecord[]>,
+  shape: LogShape,
+): AsyncGenerator<Uint8Array> {
   const startsLine = { stdout: true, stderr: true };
-  for await (const record of records) {
-    const prefix = startsLine[record.stream] ? prefixOf(record, shape) : '';
-    startsLine[record.stream] = record.data.at(-1) === NEWLINE;
-    const data = prefix === '' ? record.data : Buffer.concat([Buffer.from(prefix), record.data]);
-    yield shape.tty ? data : streamFrame(record.stream, data);
-  }
+  const withPrefix = (record: LogRecord): LogFrame => {
+    const { stream, data } = record;
+    const prefix = startsLine[stream] ? prefixOf(record, shape) : '';
+    startsLine[stream] = data[data.length - 1] === NEWLINE;
+    return { stream, prefix, data };
+  };
+  for await (const records of batches)
+    if (records.length > 0) yield joinFrames(records.map(withPrefix), !shape.tty);
 }
 
 const NEWLINE = 0x0a;
@@ -161,7 +167,7 @@ export function connectClient(
     void feed(engine, container, attachment, client, tty ? wants.detachKeys : undefined);
   else void pumpInput(client, { write: async () => undefined, end: () => undefined }, undefined);
   void (async () => {
-    if (wants.logs) await replay(engine, container, show);
+    if (wants.logs) await replay(engine, container, wants, client);
     if (attachment) for await (const chunk of attachment.output) await show(chunk);
     client.end();
   })().catch(() => client.destroy());
@@ -184,8 +190,11 @@ async function feed(
 async function replay(
   { containers }: Engine,
   container: Container,
-  show: (record: LogRecord) => Promise<void>,
+  { stdout, stderr, framed }: AttachOptions,
+  client: Duplex,
 ): Promise<void> {
-  const opts = { stdout: true, stderr: true, follow: false };
-  for await (const record of containers.logs(container.id, opts)) await show(record);
+  for await (const records of containers.logs(container.id, { stdout, stderr, follow: false })) {
+    if (client.destroyed) return;
+    if (records.length > 0) await writeTo(client, joinFrames(records, framed));
+  }
 }

@@ -409,7 +409,7 @@ export class ContainerEngine implements Containers {
     return container;
   }
 
-  async *logs(idOrName: string, opts: LogOpts, signal?: AbortSignal): AsyncGenerator<LogRecord> {
+  async *logs(idOrName: string, opts: LogOpts, signal?: AbortSignal): AsyncGenerator<readonly LogRecord[]> {
     const container = this.findWithLogs(idOrName);
     using ended = exitSignalOf(container);
     const path = this.#core.rootfs.logPath(container.id);

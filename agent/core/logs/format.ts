@@ -1,15 +1,19 @@
 import type { LogRecord } from '../engine.ts';
-import { MIDDLE, SECOND_MIDDLE_FROM, withGapsMarked } from './gaps.ts';
+import { HEADER_PATTERN, MIDDLE, SECOND_MIDDLE_FROM, withGapsMarked } from './gaps.ts';
+import { copyOf, EARLIEST, STAMP_CHARS, type Stamp } from './kept/stamps.ts';
 
 /*
  * The log format that conmon writes, which is that of Kubernetes: `2026-11-21T09:17:12.162750287+00:00 stdout F
  * text`. F marks the end of a line, P a part of a line that continues in the next record.
  */
 
-const NEWLINE = 0x0a;
-const SPACE = 0x20;
-const MIDDLE_BYTES = Buffer.from(MIDDLE);
-const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}\+00:00$/;
+const STREAM_LETTER_AT = STAMP_CHARS + MIDDLE.length;
+const FLAG_AT = STAMP_CHARS + '+00:00 stdout '.length;
+const TEXT_AT = FLAG_AT + 'F '.length;
+const [LETTER_E, LETTER_F] = [0x65, 0x46];
+const HEADER = new RegExp(HEADER_PATTERN, 'y');
+/** conmon gives the same time to all lines of one read, so one match usually covers many records. */
+const RECORDS_OF_ONE_TIME = new RegExp(`(${HEADER_PATTERN})[^\\n]*\\n(?:\\1[^\\n]*\\n)*`, 'g');
 
 /** A log record that may be a part of a line. */
 export interface ParsedRecord extends LogRecord {
@@ -17,48 +21,66 @@ export interface ParsedRecord extends LogRecord {
   readonly full: boolean;
 }
 
-/** Returns undefined for text that is no record, such as a line that a crash cut off. */
-export function parseRecord(written: Buffer): ParsedRecord | undefined {
-  const line = written.includes(MIDDLE_BYTES, SECOND_MIDDLE_FROM)
-    ? Buffer.from(withGapsMarked(written.toString('latin1')), 'latin1')
-    : written;
-  const afterTime = line.indexOf(SPACE);
-  const afterStream = line.indexOf(SPACE, afterTime + 1);
-  const flag = line[afterStream + 1];
-  if (afterTime < 20 || afterStream < 0 || line[afterStream + 2] !== SPACE) return undefined;
-  const stream = line.toString('latin1', afterTime + 1, afterStream);
-  const [at] = TIME.exec(line.toString('latin1', 0, afterTime)) ?? [];
-  if (at === undefined || (stream !== 'stdout' && stream !== 'stderr')) return undefined;
-  const full = flag === 0x46;
-  const text = line.subarray(afterStream + 3);
+/**
+ * Returns the records in a part of a log that begins with a line. Their data are views of `bytes`. Leaves out text that is no
+ * record, such as a line that a crash cut off.
+ */
+export function parseRecords(bytes: Buffer): ParsedRecord[] {
+  const text = bytes.toString('latin1');
+  const records: ParsedRecord[] = [];
+  let middle = 0;
+  for (let from = 0, end = text.indexOf('\n'); end >= 0; from = end + 1, end = text.indexOf('\n', from)) {
+    if (middle < from + SECOND_MIDDLE_FROM) middle = indexOfMiddle(text, from);
+    const record =
+      middle < end
+        ? recordWithGaps(text.slice(from, end))
+        : recordAt(bytes, text, from, end, records.at(-1)?.at);
+    if (record !== undefined) records.push(record);
+  }
+  return records;
+}
+
+/** Finds the first header that does not begin at `from`. If it is in the same line, a record was truncated. */
+function indexOfMiddle(text: string, from: number): number {
+  const index = text.indexOf(MIDDLE, from + SECOND_MIDDLE_FROM);
+  return index < 0 ? text.length : index;
+}
+
+function recordWithGaps(line: string): ParsedRecord | undefined {
+  const text = `${withGapsMarked(line)}\n`;
+  return recordAt(Buffer.from(text, 'latin1'), text, 0, text.length - 1, undefined);
+}
+
+/** `end` is the index of the newline. Records of the same time share the string `lastAt`. */
+function recordAt(
+  bytes: Buffer,
+  text: string,
+  from: number,
+  end: number,
+  lastAt: string | undefined,
+): ParsedRecord | undefined {
+  HEADER.lastIndex = from;
+  if (!HEADER.test(text)) return undefined;
+  const full = bytes[from + FLAG_AT] === LETTER_F;
   return {
-    stream,
+    stream: bytes[from + STREAM_LETTER_AT] === LETTER_E ? 'stderr' : 'stdout',
     full,
-    at: at.replace('+00:00', 'Z'),
-    data: full ? Buffer.concat([text, Buffer.of(NEWLINE)]) : text,
+    at: hasTime(bytes, from, lastAt) ? lastAt : `${bytes.toString('latin1', from, from + STAMP_CHARS)}Z`,
+    data: bytes.subarray(from + TEXT_AT, full ? end + 1 : end),
   };
 }
 
-/** Splits a stream of buffers into lines and keeps an incomplete line for the next buffer. */
-export class LineCutter {
-  #rest: Buffer = Buffer.alloc(0);
-
-  /** Returns the lines that are now complete, without their newlines. */
-  push(piece: Buffer): Buffer[] {
-    const data = this.#rest.length > 0 ? Buffer.concat([this.#rest, piece]) : piece;
-    const lines: Buffer[] = [];
-    let from = 0;
-    for (let at = data.indexOf(NEWLINE); at >= 0; at = data.indexOf(NEWLINE, from)) {
-      lines.push(data.subarray(from, at));
-      from = at + 1;
-    }
-    this.#rest = data.subarray(from);
-    return lines;
-  }
+function hasTime(bytes: Buffer, from: number, at: string | undefined): at is string {
+  if (at === undefined) return false;
+  for (let index = STAMP_CHARS - 1; index >= 0; index--)
+    if (bytes[from + index] !== at.charCodeAt(index)) return false;
+  return true;
 }
 
-/** Converts an RFC 3339 time in UTC to nanoseconds since 1970. */
-export function nanosecondsOf(at: string): bigint {
-  const [seconds = '', fraction = ''] = at.replace('Z', '').split('.');
-  return BigInt(Date.parse(`${seconds}Z`)) * 1_000_000n + BigInt(fraction.padEnd(9, '0').slice(0, 9));
+/** Returns the latest time of the records that `parseRecords` would return, several times faster. */
+export function latestStampIn(bytes: Buffer): Stamp {
+  let latest = EARLIEST;
+  for (const [, header = ''] of bytes.toString('latin1').matchAll(RECORDS_OF_ONE_TIME))
+    if (header > latest) latest = header;
+  return copyOf(latest.slice(0, STAMP_CHARS));
 }

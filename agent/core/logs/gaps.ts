@@ -10,7 +10,8 @@ export const MIDDLE = '+00:00 std';
 const TIME_CHARS = '2026-11-21T09:17:12.162750287'.length;
 export const SECOND_MIDDLE_FROM = TIME_CHARS + 1;
 
-const HEADER = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}\+00:00 std(?:out|err) [FP] /g;
+export const HEADER_PATTERN = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}\+00:00 std(?:out|err) [FP] /.source;
+const HEADER = new RegExp(HEADER_PATTERN, 'g');
 
 /** Returns a line of a log file as one record, with GAP_TEXT wherever a record was truncated. */
 export function withGapsMarked(line: string): string {

@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
 import type { LogRequest, LogSearchRequest, LogRecord as WireRecord } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
@@ -7,7 +6,10 @@ import type { Containers, LogOpts, LogRecord } from '../../core/engine.ts';
 import type { KeptLogs } from '../../core/logs/kept/kept-logs.ts';
 import type { LogQuery } from '../../core/logs/kept/search/search.ts';
 
-const RECORDS_PER_MESSAGE = 64;
+/** A manager holds a message for each of the tasks that it merges. */
+const RECORDS_PER_MESSAGE = 512;
+/** A batch stands for a read of 64 to 256 KiB. */
+const EMPTY_BATCHES_PER_MESSAGE = 8;
 
 interface TaskLogsModules {
   readonly containers: Pick<Containers, 'withLabel' | 'logs'>;
@@ -21,21 +23,18 @@ export function taskLogs(
 ): Implementation<'NodeLogs'> {
   return {
     async *read(request, { signal }) {
-      const { taskId, stdout, stderr } = request;
+      const { taskId, stdout, stderr, wholeLines } = request;
       const range = rangeOf(request);
       const [container] = containers.withLabel(TASK_LABEL, taskId);
       if (container !== undefined)
         return yield* inMessages(
-          containers.logs(container.id, { stdout, stderr, ...range }, signal),
-          range.follow,
+          containers.logs(container.id, { stdout, stderr, cutsLines: !wholeLines, ...range }, signal),
         );
-      for await (const found of keptLogs.ofRemovedTask(
-        taskId,
-        { ...range, streams: { stdout, stderr } },
-        signal,
-      ))
+      for await (const found of keptLogs.ofRemovedTask(taskId, range, signal))
         yield {
-          records: found.flatMap(({ isBacklog: _, ...record }) => (record.data.length > 0 ? [record] : [])),
+          records: found.flatMap(({ isBacklog: _, ...record }) =>
+            record.data.length > 0 && (record.stderr ? stderr : stdout) ? [record] : [],
+          ),
         };
     },
     async *search(request, { signal }) {
@@ -76,29 +75,16 @@ export function rangeOf({
   };
 }
 
-/** Groups records into messages. With `follow`, a message takes only the records that are there already, and waits for no more. */
+/** Turns batches into messages. During a search it sends empty ones, because a manager gives up on a silent node. */
 export async function* inMessages(
-  records: AsyncIterable<LogRecord>,
-  follow: boolean,
+  batches: AsyncIterable<readonly LogRecord[]>,
 ): AsyncGenerator<{ records: EncodableMessage<WireRecord>[] }> {
-  const iterator = records[Symbol.asyncIterator]();
-  let next = iterator.next();
-  try {
-    while (!(await next).done) {
-      const group: EncodableMessage<WireRecord>[] = [];
-      const idle = follow ? [setImmediate(undefined)] : [];
-      while (group.length < RECORDS_PER_MESSAGE) {
-        const result = await Promise.race([next, ...idle]);
-        if (result === undefined || result.done) break;
-        const { stream, at, data } = result.value;
-        group.push({ stderr: stream === 'stderr', at, data });
-        next = iterator.next();
-        // A failure is thrown when `next` is awaited, which may be after the message was sent.
-        next.catch(() => undefined);
-      }
-      yield { records: group };
+  let empty = 0;
+  for await (const batch of batches) {
+    if (batch.length === 0 && ++empty % EMPTY_BATCHES_PER_MESSAGE === 0) yield { records: [] };
+    for (let from = 0; from < batch.length; from += RECORDS_PER_MESSAGE) {
+      const records = batch.slice(from, from + RECORDS_PER_MESSAGE);
+      yield { records: records.map(({ stream, at, data }) => ({ stderr: stream === 'stderr', at, data })) };
     }
-  } finally {
-    void iterator.return?.().catch(() => undefined);
   }
 }

@@ -18,17 +18,18 @@ export interface AccessLogOpts {
 
 /** Provides this node's access log to managers, as lines of JSON or as a summary (proto/logs.proto). */
 export function accessLogService({ folder, hostname }: AccessLogOpts): Implementation<'AccessLogs'> {
-  async function* records(request: AccessLogRequest, signal: AbortSignal): AsyncGenerator<LogRecord> {
+  async function* records(request: AccessLogRequest, signal: AbortSignal): AsyncGenerator<LogRecord[]> {
     const accepts = ({ data }: LogRecord): boolean => isWanted(entryIn(data), request);
     const isFiltered = request.serviceId !== '' || request.host !== '';
     const opts = { stdout: true, stderr: false, ...rangeOf(request), ...(isFiltered && { accepts }) };
-    for await (const record of readLog(await accessLogIn(folder), opts, signal, signal)) {
-      const entry = entryIn(record.data);
-      if (entry !== undefined) yield { ...record, data: Buffer.from(`${jsonOf(entry, hostname)}\n`) };
-    }
+    for await (const batch of readLog(await accessLogIn(folder), opts, signal, signal))
+      yield batch.flatMap((record) => {
+        const entry = entryIn(record.data);
+        return entry === undefined ? [] : { ...record, data: Buffer.from(`${jsonOf(entry, hostname)}\n`) };
+      });
   }
   return {
-    read: (request, { signal }) => inMessages(records(request, signal), request.follow),
+    read: (request, { signal }) => inMessages(records(request, signal)),
     summarize: async (request, { signal }) =>
       summarizeInThread({ path: await accessLogIn(folder), request }, signal),
   };

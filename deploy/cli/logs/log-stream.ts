@@ -25,16 +25,24 @@ export function addRangeOptions(command: Command, entries: string): Command {
 
 /** A warning, such as that of a node that cannot be read, gives exit code 1. A reader such as `head` may close the output at any time. */
 export async function printLog<Entry extends object>(
-  entries: AsyncIterable<Entry | { readonly warning: string } | { readonly error: string }>,
+  batches: AsyncIterable<readonly (Entry | { readonly warning: string } | { readonly error: string })[]>,
   format: (entry: Entry) => string,
 ): Promise<void> {
   async function* lines(): AsyncGenerator<string> {
-    for await (const entry of entries) {
-      if ('error' in entry) throw refused(printable(entry.error, process.stderr));
-      if ('warning' in entry) {
+    for await (const entries of batches) {
+      let text = '';
+      for (const entry of entries) {
+        if (!('error' in entry || 'warning' in entry)) {
+          text += `${format(entry)}\n`;
+          continue;
+        }
+        yield text;
+        text = '';
+        if ('error' in entry) throw refused(printable(entry.error, process.stderr));
         console.error(`WARNING: ${printable(entry.warning, process.stderr)}`);
         process.exitCode = 1;
-      } else yield `${format(entry)}\n`;
+      }
+      yield text;
     }
   }
   await pipeline(lines, process.stdout, { end: false }).catch((error: unknown) => {

@@ -5,7 +5,7 @@ import { asciiJson } from '#proto/base/text.ts';
 import type { FoundLine } from '#proto/types/log-search.ts';
 import { withoutColours } from '#proto/types/log-search.ts';
 import { clientFor, collectValues } from '../context.ts';
-import { apiLines } from '../engine-client.ts';
+import { apiLineBatches } from '../engine-client.ts';
 import { parseWhole } from '../option-values.ts';
 import { printable } from '../printable.ts';
 import { namesProject, withProjectOptions } from '../stack/project-options.ts';
@@ -66,7 +66,7 @@ export function logsCommand(): Command {
     const names = chosen.length > 0 ? chosen : await defaultNames(command);
     const client = clientFor(command);
     const read = (range: Partial<RangeOpts>) =>
-      apiLines(client, 'GET /shoal/logs', { query: queryOf(names, { ...opts, ...range }) });
+      apiLineBatches(client, 'GET /shoal/logs', { query: queryOf(names, { ...opts, ...range }) });
     // Marks come only on request.
     await printLog(withReasonOfEnd(read), (line) => logLine(line as FoundLine, opts));
   });

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import { clientFor } from '../context.ts';
-import { apiLines } from '../engine-client.ts';
+import { apiLineBatches } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import type { RangeOpts } from '../logs/log-stream.ts';
 import { addRangeOptions, printLog, withReasonOfEnd } from '../logs/log-stream.ts';
@@ -67,7 +67,7 @@ function addLogs(route: Command): void {
   addRangeOptions(logs, 'requests').action(async (name: string | undefined, opts: RangeOpts) => {
     const read = (changed: Partial<RangeOpts>) => {
       const { follow, ...range } = { ...opts, ...changed };
-      return apiLines(clientFor(logs), 'GET /shoal/access-log', {
+      return apiLineBatches(clientFor(logs), 'GET /shoal/access-log', {
         query: { ...range, follow: String(follow), name: name ?? '' },
       });
     };

@@ -1,6 +1,12 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
-import { ClusterReading, type ClusterReadingModules, lastOf, type NodeLog } from './cluster-reading.ts';
+import {
+  ClusterReading,
+  type ClusterReadingModules,
+  type Line,
+  lastOf,
+  type NodeLog,
+} from './cluster-reading.ts';
 import type { LogRange } from './records.ts';
 
 /** Selects requests. `tail` counts those of all nodes together. */
@@ -27,6 +33,10 @@ export async function* readAccessLogs(
         .read({ serviceId: serviceId ?? '', host, ...wire }, { signal: stop }),
   };
   using reading = new ClusterReading(log, range, modules, signal);
-  if (range.tail) for await (const { data } of lastOf(reading.lines(false), range.tail)) yield data;
-  if (range.follow || !range.tail) for await (const { data } of reading.lines(range.follow)) yield data;
+  if (range.tail) for await (const lines of lastOf(reading.lines(false), range.tail)) yield joined(lines);
+  if (range.follow || !range.tail) for await (const lines of reading.lines(range.follow)) yield joined(lines);
+}
+
+function joined(lines: readonly Line[]): Uint8Array {
+  return Buffer.concat(lines.map(({ data }) => data));
 }

@@ -52,7 +52,11 @@ export class LogBroker {
    * until the service or task is removed or the signal aborts; an unreachable node is reported as a line of output.
    * Without `follow`, ends with the reasons for missing output, also if nodes do not respond.
    */
-  async *read(selector: LogSelector, opts: LogOpts, signal?: AbortSignal): AsyncGenerator<LogPiece> {
+  async *read(
+    selector: LogSelector,
+    opts: LogOpts,
+    signal?: AbortSignal,
+  ): AsyncGenerator<readonly LogPiece[]> {
     const over = new AbortController();
     const stop = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
     const reading = new Reading(opts, { ...this.#modules, signal: stop });
@@ -63,7 +67,7 @@ export class LogBroker {
       const records = reading.merge.records(stop);
       yield* opts.asWritten ? records : wholeLines(records);
       if (!hasGapLines(opts) && reading.gaps.size > 0)
-        yield { gaps: [...reading.gaps].slice(0, REASONS_MAX) };
+        yield [{ gaps: [...reading.gaps].slice(0, REASONS_MAX) }];
     } finally {
       unfollow?.();
       over.abort(new Error('the client has disconnected'));
@@ -155,23 +159,26 @@ class Reading {
   #add(task: Task, opts: LogOpts): void {
     if (this.merge.size >= SOURCES_MAX || this.#seen.has(task.id)) return;
     this.#seen.add(task.id);
-    this.merge.add(this.#ofStoredTask(this.#records(task, opts)));
+    this.merge.add(this.#ofStoredTask(task, this.#records(task, opts)));
   }
 
   /**
-   * Passes `records` on, unless the task was deleted from the store before its first record: the Docker CLI inspects the
+   * Passes `batches` on, unless the task was deleted from the store before its first record: the Docker CLI inspects the
    * task of each record, and exits if the task is missing.
    */
-  async *#ofStoredTask(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
+  async *#ofStoredTask(
+    { id }: Task,
+    batches: AsyncIterable<readonly LogRecord[]>,
+  ): AsyncGenerator<readonly LogRecord[]> {
     let isFirst = true;
-    for await (const record of records) {
-      if (isFirst && this.#modules.store.view().tasks.get(record.taskId) === undefined) return;
+    for await (const records of batches) {
+      if (isFirst && this.#modules.store.view().tasks.get(id) === undefined) return;
       isFirst = false;
-      yield record;
+      yield records;
     }
   }
 
-  async *#records(task: Task, opts: LogOpts): AsyncGenerator<LogRecord> {
+  async *#records(task: Task, opts: LogOpts): AsyncGenerator<readonly LogRecord[]> {
     const gaps: LogRecord[] = [];
     const onGap = (source: Task, reason: string): void => {
       this.gaps.add(reason);
@@ -179,7 +186,7 @@ class Reading {
     };
     const modules: TaskSourceModules = { ...this.#modules, onGap };
     yield* withClosedLines(taskRecords(task.id, opts, modules, this.#modules.signal));
-    yield* gaps;
+    if (gaps.length > 0) yield gaps;
   }
 
   /** Reports missing output as a line on the task's stderr, because a client with `follow` would stop at an error frame. */

@@ -24,8 +24,8 @@ export type ClusterReadingModules = Omit<TaskSourceModules, 'onGap'>;
 /** The last lines of all nodes are gathered in memory. */
 export const CLUSTER_TAIL_MAX = 100_000;
 const TAIL_BYTES_MAX = 64 * 1024 * 1024;
-/** Buffered records are merged without waiting for anything. */
-const LINES_PER_TURN = 256;
+/** The last lines are sent in batches of this many. */
+const LINES_PER_BATCH = 512;
 
 export interface NodeLog {
   /** For warnings: "the … of node w1 are missing". */
@@ -42,7 +42,7 @@ export interface NodeLog {
 }
 
 export interface Line extends TimedRecord {
-  readonly isWarning?: true;
+  readonly isWarning?: boolean;
 }
 
 /** Follows the backlog of all nodes, in a log that marks it. */
@@ -61,17 +61,31 @@ export function warningLine(fields: { readonly warning: string; readonly node?: 
 }
 
 /** Yields all warnings, then the last lines of the backlog, and then what follows it. */
-export async function* lastOf(lines: AsyncIterable<Line>, count: number): AsyncGenerator<Line> {
+export async function* lastOf(
+  batches: AsyncIterable<readonly Line[]>,
+  count: number,
+): AsyncGenerator<readonly Line[]> {
   let last: LastLines | undefined = new LastLines(count);
-  for await (const line of lines) {
-    if (line === END_OF_BACKLOG) {
-      yield* last?.all() ?? [];
-      last = undefined;
+  for await (const lines of batches) {
+    let passed: Line[] = [];
+    for (const line of lines) {
+      if (line === END_OF_BACKLOG && last !== undefined) {
+        yield* inBatches([...passed, ...last.all()]);
+        [passed, last] = [[], undefined];
+      }
+      if (last === undefined || line.isWarning) passed.push(line);
+      else last.add(line);
     }
-    if (last === undefined || line.isWarning) yield line;
-    else last.add(line);
+    if (passed.length > 0) yield passed;
   }
-  yield* last?.all() ?? [];
+  yield* inBatches(last?.all() ?? []);
+}
+
+async function* inBatches(lines: readonly Line[]): AsyncGenerator<readonly Line[]> {
+  for (let from = 0; from < lines.length; from += LINES_PER_BATCH) {
+    if (from > 0) await yieldToEventLoop();
+    yield lines.slice(from, from + LINES_PER_BATCH);
+  }
 }
 
 class LastLines {
@@ -126,7 +140,7 @@ export class ClusterReading implements Disposable {
    * Yields the lines that earlier calls have not, in order of time, and a warning for each node that cannot be read. Throws
    * INVALID_ARGUMENT if a node refuses the request.
    */
-  async *lines(follow: boolean): AsyncGenerator<Line> {
+  async *lines(follow: boolean): AsyncGenerator<Line[]> {
     const { store } = this.#modules;
     const { marksBacklog, isOn } = this.#log;
     const merge = new StreamMerger<NodeLine>(this.#modules);
@@ -146,12 +160,15 @@ export class ClusterReading implements Disposable {
       addNodes();
       if (!follow) merge.close();
       const inBacklog = new Set(marksBacklog && added);
-      let count = 0;
-      for await (const line of merge.records(this.#signal)) {
-        if (line.data.length > 0) yield line;
-        if (line.hasReturned && marksBacklog) yield NODE_RETURNED;
-        if (!line.isBacklog && inBacklog.delete(line.nodeId) && inBacklog.size === 0) yield END_OF_BACKLOG;
-        if (++count % LINES_PER_TURN === 0) await yieldToEventLoop();
+      for await (const merged of merge.records(this.#signal)) {
+        const lines: Line[] = [];
+        for (const line of merged) {
+          if (line.data.length > 0) lines.push(line);
+          if (line.hasReturned && marksBacklog) lines.push(NODE_RETURNED);
+          if (!line.isBacklog && inBacklog.delete(line.nodeId) && inBacklog.size === 0)
+            lines.push(END_OF_BACKLOG);
+        }
+        if (lines.length > 0) yield lines;
       }
     } finally {
       unsubscribe();
@@ -163,21 +180,23 @@ export class ClusterReading implements Disposable {
   }
 
   /** With `follow`, connects again for as long as the node is in the cluster. */
-  async *#linesOf(nodeId: NodeId, follow: boolean): AsyncGenerator<NodeLine> {
+  async *#linesOf(nodeId: NodeId, follow: boolean): AsyncGenerator<NodeLine[]> {
     const { store, clock, random } = this.#modules;
     for (let attempt = 0; !this.#signal.aborted; attempt++) {
       const node = store.view().nodes.get(nodeId);
       if (node === undefined) return;
       const position = this.#positions.getOrInsertComputed(nodeId, () => new Position());
       try {
-        for await (const record of this.#records(node, position.resume({ ...this.#range, follow }))) {
+        for await (const records of this.#records(node, position.resume({ ...this.#range, follow }))) {
           attempt = 0;
-          if (this.#failing.delete(nodeId)) yield { ...NODE_RETURNED, nodeId, hasReturned: true };
-          if (isNew(record, position)) yield { ...record, nodeId };
+          if (this.#failing.delete(nodeId)) yield [{ ...NODE_RETURNED, nodeId, hasReturned: true }];
+          yield records
+            .filter((record) => isNew(record, position))
+            .map(({ atNs, data, isBacklog, isWarning }) => ({ atNs, data, isBacklog, isWarning, nodeId }));
         }
       } catch (error) {
         if (codeOf(error) === 'INVALID_ARGUMENT') throw error;
-        if (!this.#failing.has(nodeId)) yield { ...this.#warning(node, error), nodeId };
+        if (!this.#failing.has(nodeId)) yield [{ ...this.#warning(node, error), nodeId }];
         this.#failing.add(nodeId);
       }
       if (!follow) return;
@@ -185,7 +204,7 @@ export class ClusterReading implements Disposable {
     }
   }
 
-  #records(node: Node, range: LogRange): AsyncGenerator<NodeRecord> {
+  #records(node: Node, range: LogRange): AsyncGenerator<NodeRecord[]> {
     const { read, marksBacklog = false } = this.#log;
     const addr = logAddrOf(node);
     if (addr === undefined) throw new ShoalError('UNAVAILABLE', 'the node is down');

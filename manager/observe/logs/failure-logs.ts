@@ -92,9 +92,9 @@ async function lastLinesOf(
   const opts = { stdout: true, stderr: true, follow: false, tail: LINES_MAX };
   const lines: string[] = [];
   try {
-    for await (const piece of logs.read({ taskId }, opts, AbortSignal.any([signal, late.signal]))) {
-      if ('data' in piece) lines.push(shownLine(piece.data, secrets));
-      if (lines.length > LINES_MAX) lines.shift();
+    for await (const pieces of logs.read({ taskId }, opts, AbortSignal.any([signal, late.signal]))) {
+      for (const piece of pieces) if ('data' in piece) lines.push(shownLine(piece.data, secrets));
+      lines.splice(0, lines.length - LINES_MAX);
     }
   } finally {
     cancel();

@@ -1,4 +1,3 @@
-import type { TaskId } from '#proto/types/ids.ts';
 import { endsLine, type LogRecord } from './records.ts';
 
 /** Memory limit for the unfinished lines of one request. Above it, the longest line is sent incomplete. */
@@ -17,25 +16,27 @@ interface OpenLine {
  * gets the time of its last piece. It lacks a newline only if it ends its task's output or hit the memory limit.
  */
 export async function* wholeLines(
-  records: AsyncIterable<LogRecord>,
+  batches: AsyncIterable<readonly LogRecord[]>,
   heldBytesMax = HELD_BYTES_MAX,
-): AsyncGenerator<LogRecord> {
+): AsyncGenerator<LogRecord[]> {
   const open = new OpenLines();
-  for await (const record of records) {
-    const key = keyOf(record.taskId, record.stderr);
-    if (endsLine(record) && !open.has(key)) {
-      yield record;
-      continue;
+  for await (const records of batches) {
+    const lines: LogRecord[] = [];
+    for (const record of records) {
+      const isOpen = open.bytes > 0 && open.has(keyOf(record));
+      if (endsLine(record) && !isOpen) lines.push(record);
+      // An end marker has nothing left to complete if the memory limit has flushed its line.
+      else if (isOpen || !record.isLast) {
+        open.add(keyOf(record), record);
+        if (endsLine(record) || record.isLast) lines.push(open.take(keyOf(record)));
+        while (open.bytes > heldBytesMax) lines.push(open.take(open.longest()));
+      }
     }
-    // The memory limit has already flushed this line, so the end marker has nothing left to complete.
-    if (record.isLast && !open.has(key)) continue;
-    open.add(key, record);
-    if (endsLine(record) || record.isLast) yield open.take(key);
-    while (open.bytes > heldBytesMax) yield open.take(open.longest());
+    if (lines.length > 0) yield lines;
   }
 }
 
-function keyOf(taskId: TaskId, stderr: boolean): string {
+function keyOf({ taskId, stderr }: LogRecord): string {
   return `${taskId}/${stderr}`;
 }
 
@@ -73,12 +74,15 @@ class OpenLines {
 }
 
 /** Adds an empty record with `isLast` for each stream of a task that ends within a line. */
-export async function* withClosedLines(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
+export async function* withClosedLines(
+  batches: AsyncIterable<readonly LogRecord[]>,
+): AsyncGenerator<readonly LogRecord[]> {
   const unfinished = new Map<boolean, LogRecord>();
-  for await (const record of records) {
-    if (endsLine(record)) unfinished.delete(record.stderr);
-    else unfinished.set(record.stderr, record);
-    yield record;
+  for await (const records of batches) {
+    for (const record of records)
+      if (endsLine(record)) unfinished.delete(record.stderr);
+      else unfinished.set(record.stderr, record);
+    yield records;
   }
-  for (const last of unfinished.values()) yield { ...last, data: new Uint8Array(), isLast: true };
+  for (const last of unfinished.values()) yield [{ ...last, data: new Uint8Array(), isLast: true }];
 }

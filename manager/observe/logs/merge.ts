@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 
 /** A record with the time by which it is sorted. */
 export interface TimedRecord {
@@ -19,6 +20,8 @@ const WINDOW_MS = 100;
 const BUFFER_BYTES_MAX = 64 * 1024;
 /** Memory per record in addition to its data. */
 const RECORD_BYTES = 64;
+/** Buffered records are merged without waiting for anything, so the event loop runs after this many. */
+const RECORDS_PER_TURN = 512;
 
 interface Held<T> {
   readonly record: T;
@@ -27,7 +30,7 @@ interface Held<T> {
 
 /** One source with its buffered records. */
 class Source<T extends TimedRecord> {
-  readonly iterator: AsyncIterator<T>;
+  readonly iterator: AsyncIterator<readonly T[]>;
   readonly held: Held<T>[] = [];
   isReading = false;
   hasEnded = false;
@@ -35,7 +38,7 @@ class Source<T extends TimedRecord> {
   patienceMs: number;
   #bytes = 0;
 
-  constructor(iterator: AsyncIterator<T>, nowMs: number, firstWaitMs: number) {
+  constructor(iterator: AsyncIterator<readonly T[]>, nowMs: number, firstWaitMs: number) {
     this.iterator = iterator;
     this.patienceMs = firstWaitMs;
     this.emptySinceMs = nowMs;
@@ -65,8 +68,8 @@ class Source<T extends TimedRecord> {
 }
 
 /**
- * Merges streams that are sorted by time into one sorted stream. A record that arrives more than WINDOW_MS after newer
- * ones of other sources is yielded late, out of order. Sources are read no faster than the result is consumed.
+ * Merges streams of batches that are sorted by time into one sorted stream. A record that arrives more than WINDOW_MS
+ * after newer ones of other sources is yielded late, out of order. Sources are read no faster than the result is consumed.
  */
 export class StreamMerger<T extends TimedRecord> {
   readonly #clock: Pick<Clock, 'timer' | 'monotonicMs'>;
@@ -83,7 +86,7 @@ export class StreamMerger<T extends TimedRecord> {
     return this.#sources.size;
   }
 
-  add(records: AsyncIterable<T>, firstWaitMs = FIRST_WAIT_MS): void {
+  add(records: AsyncIterable<readonly T[]>, firstWaitMs = FIRST_WAIT_MS): void {
     const source = new Source(records[Symbol.asyncIterator](), this.#clock.monotonicMs(), firstWaitMs);
     this.#sources.add(source);
     void this.#read(source);
@@ -96,18 +99,27 @@ export class StreamMerger<T extends TimedRecord> {
   }
 
   /**
-   * Yields the merged records until all sources have ended, one has failed or the signal aborts. Closes the sources in
-   * any case.
+   * Yields the merged records in batches until all sources have ended, one has failed or the signal aborts. Closes
+   * the sources in any case.
    */
-  async *records(signal: AbortSignal): AsyncGenerator<T> {
+  async *records(signal: AbortSignal): AsyncGenerator<T[]> {
+    let inTurn = 0;
     try {
       while (!signal.aborted && !(this.#isClosed && this.#sources.size === 0)) {
         if (this.#failure !== undefined) throw this.#failure.error;
-        const { source, untilMs } = this.#next();
         const nowMs = this.#clock.monotonicMs();
-        if (source !== undefined && untilMs <= nowMs) yield this.#take(source, nowMs);
-        else if (source === undefined) await this.#wake.wait(signal);
-        else await this.#wake.within(untilMs - nowMs, this.#clock, signal);
+        const records: T[] = [];
+        let next = this.#next();
+        for (; next.source && next.untilMs <= nowMs && inTurn < RECORDS_PER_TURN; next = this.#next()) {
+          records.push(this.#take(next.source, nowMs));
+          inTurn++;
+        }
+        if (records.length > 0) yield records;
+        else if (next.source === undefined) await this.#wake.wait(signal);
+        else await this.#wake.within(next.untilMs - nowMs, this.#clock, signal);
+        if (inTurn < RECORDS_PER_TURN) continue;
+        inTurn = 0;
+        await yieldToEventLoop();
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -136,7 +148,7 @@ export class StreamMerger<T extends TimedRecord> {
   #take(source: Source<T>, nowMs: number): T {
     const record = source.shift(nowMs);
     if (source.hasEnded && source.held.length === 0) this.#sources.delete(source);
-    else void this.#read(source);
+    else if (!source.isReading && !source.isFull) void this.#read(source);
     return record;
   }
 
@@ -147,8 +159,9 @@ export class StreamMerger<T extends TimedRecord> {
     try {
       while (!source.isFull && !source.hasEnded) {
         const next = await source.iterator.next();
+        const nowMs = this.#clock.monotonicMs();
         if (next.done) source.hasEnded = true;
-        else source.push(next.value, this.#clock.monotonicMs());
+        else for (const record of next.value) source.push(record, nowMs);
         this.#wake.up();
       }
     } catch (error) {

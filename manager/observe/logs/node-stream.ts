@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { LogRecord, LogRecords, LogRequest } from '#proto/gen/shoal.ts';
 import type { Node } from '#proto/types/objects.ts';
@@ -7,13 +7,13 @@ import { type LogRange, parseTimestampNs } from './records.ts';
 /* Reading one log from one node. */
 
 export const RECONNECT = { firstMs: 200, maxMs: 5_000 };
-/** Time limit for the next record when not following. */
+/** Time limit for the next message when not following. */
 const SILENCE_MS_MAX = 10_000;
 
-export interface NodeRecord extends Omit<LogRecord, 'isBacklog'> {
-  readonly isWarning?: true;
+export interface NodeRecord extends Pick<LogRecord, 'stderr' | 'at' | 'data'> {
   readonly atNs: bigint;
-  readonly isBacklog?: true;
+  readonly isBacklog: boolean;
+  readonly isWarning: boolean;
 }
 
 export type WireRange = Pick<LogRequest, 'follow' | 'sinceNs' | 'untilNs' | 'tail'>;
@@ -24,7 +24,7 @@ export function logAddrOf({ status, description }: Node): string | undefined {
 }
 
 /**
- * Yields the records of the call that `read` makes. Throws DEADLINE_EXCEEDED if the node is silent without `follow`, or within
+ * Yields the records of each message of the call that `read` makes. Throws DEADLINE_EXCEEDED if the node is silent without `follow`, or within
  * the backlog of a log that marks it.
  */
 export async function* nodeRecords(
@@ -32,31 +32,34 @@ export async function* nodeRecords(
   range: LogRange & { readonly marksBacklog?: boolean },
   clock: Pick<Clock, 'timer'>,
   signal: AbortSignal,
-): AsyncGenerator<NodeRecord> {
+): AsyncGenerator<NodeRecord[]> {
   const silent = new AbortController();
   const iterator = read(toWire(range), AbortSignal.any([signal, silent.signal]))[Symbol.asyncIterator]();
   let isBacklog = range.marksBacklog ?? false;
   try {
     for (;;) {
       const cancel =
-        range.follow && !isBacklog ? undefined : clock.timer(SILENCE_MS_MAX, () => silent.abort(silence()));
+        range.follow && !isBacklog
+          ? undefined
+          : timerWithoutStalls(clock, SILENCE_MS_MAX, () => silent.abort(silence()));
       const next = await iterator.next().finally(() => cancel?.());
       if (next.done) return;
-      for (const { stderr, at, data, ...marks } of next.value.records) {
-        isBacklog = marks.isBacklog ?? false;
-        yield {
-          stderr,
-          at,
-          atNs: parseTimestampNs(at),
-          data,
-          ...(isBacklog && { isBacklog }),
-          ...(marks.isWarning && { isWarning: true }),
-        };
-      }
+      const records = withTimes(next.value);
+      isBacklog = records.at(-1)?.isBacklog ?? isBacklog;
+      if (records.length > 0) yield records;
     }
   } finally {
     void iterator.return?.().catch(() => undefined);
   }
+}
+
+function withTimes({ records }: LogRecords): NodeRecord[] {
+  // Lines that are written at once share their time.
+  let [lastAt, atNs] = ['', 0n];
+  return records.map(({ stderr, at, data, isBacklog, isWarning }) => {
+    if (at !== lastAt) [lastAt, atNs] = [at, parseTimestampNs(at)];
+    return { stderr, at, atNs, data, isBacklog: isBacklog ?? false, isWarning: isWarning ?? false };
+  });
 }
 
 function silence(): ShoalError {
@@ -78,6 +81,10 @@ export class Position {
   /** `#read`: records read with timestamp `#lastNs`. `#repeated`: how many of these the node has yet to send again. */
   #read = 0;
   #repeated = 0;
+
+  get isAtStart(): boolean {
+    return this.#lastNs === undefined;
+  }
 
   /** Returns the range of the next request. */
   resume(range: LogRange): LogRange {

@@ -38,7 +38,7 @@ export interface LogRecord {
 const NEWLINE = 0x0a;
 
 export function endsLine({ data }: LogRecord): boolean {
-  return data.at(-1) === NEWLINE;
+  return data[data.length - 1] === NEWLINE;
 }
 
 const NS_PER_MS = 1_000_000n;

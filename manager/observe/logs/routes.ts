@@ -3,6 +3,7 @@ import { invalid, messageOf } from '#proto/base/errors.ts';
 import { parseUserPattern } from '#proto/base/user-pattern.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json, type Reply, streamReply } from '#proto/http/types.ts';
+import { joinFrames, type LogFrame } from '#proto/logs/frames.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { type LineConditions, parseFieldCondition } from '#proto/types/log-search.ts';
@@ -264,8 +265,6 @@ export interface LogResponseFormat {
   readonly details: boolean;
 }
 
-const STREAMS = { stdout: 1, stderr: 2, error: 3 } as const;
-const HEADER_BYTES = 8;
 const NEWLINE = Buffer.from('\n');
 
 const INCOMPLETE =
@@ -276,50 +275,37 @@ const INCOMPLETE =
  * have a prefix or another task's output follows, so that the unprefixed output of a single task is unchanged.
  */
 export async function* encodeLogs(
-  pieces: AsyncIterable<LogPiece>,
+  batches: AsyncIterable<readonly LogPiece[]>,
   shape: LogResponseFormat,
 ): AsyncGenerator<Uint8Array> {
   /** For each stream, the task whose last line has no newline yet. */
-  const unfinished = new Map<string, TaskId>();
-  for await (const piece of pieces) {
-    if ('gaps' in piece) {
-      yield frame('error', Buffer.from(`${INCOMPLETE}${piece.gaps.join(', ')}\n`), shape);
-      continue;
+  const unfinished: Record<'stdout' | 'stderr', TaskId | undefined> = {
+    stdout: undefined,
+    stderr: undefined,
+  };
+  for await (const pieces of batches) {
+    const frames: LogFrame[] = [];
+    for (const piece of pieces) {
+      if ('gaps' in piece) {
+        frames.push({ stream: 'error', data: Buffer.from(`${INCOMPLETE}${piece.gaps.join(', ')}\n`) });
+        continue;
+      }
+      const stream = piece.stderr && shape.multiplexed ? 'stderr' : 'stdout';
+      if ((unfinished[stream] ?? piece.taskId) !== piece.taskId) frames.push({ stream, data: NEWLINE });
+      const prefix = prefixOf(piece, shape);
+      const data = prefix === '' || endsLine(piece) ? piece.data : Buffer.concat([piece.data, NEWLINE]);
+      unfinished[stream] = prefix === '' && !endsLine(piece) ? piece.taskId : undefined;
+      frames.push({ stream, prefix, data });
     }
-    const stream = piece.stderr && shape.multiplexed ? 'stderr' : 'stdout';
-    if ((unfinished.get(stream) ?? piece.taskId) !== piece.taskId) yield frame(stream, NEWLINE, shape);
-    const prefix = prefixOf(piece, shape);
-    if (prefix === '' && !endsLine(piece)) unfinished.set(stream, piece.taskId);
-    else unfinished.delete(stream);
-    yield frame(stream, prefix === '' ? piece.data : prefixed(prefix, piece), shape);
+    yield joinFrames(frames, shape.multiplexed);
   }
-}
-
-function prefixed(prefix: string, line: LogRecord): Uint8Array {
-  return Buffer.concat([Buffer.from(prefix), line.data, ...(endsLine(line) ? [] : [NEWLINE])]);
 }
 
 function prefixOf(
   { at, nodeId, serviceId, taskId }: LogRecord,
   { timestamps, details }: LogResponseFormat,
 ): string {
-  const origin = [
-    `com.docker.swarm.node.id=${nodeId}`,
-    `com.docker.swarm.service.id=${serviceId}`,
-    `com.docker.swarm.task.id=${taskId}`,
-  ];
-  return `${timestamps ? `${at} ` : ''}${details ? `${origin.join(',')} ` : ''}`;
-}
-
-function frame(
-  stream: keyof typeof STREAMS,
-  data: Uint8Array,
-  { multiplexed }: LogResponseFormat,
-): Uint8Array {
-  if (!multiplexed) return data;
-  const framed = Buffer.alloc(HEADER_BYTES + data.length);
-  framed[0] = STREAMS[stream];
-  framed.writeUInt32BE(data.length, HEADER_BYTES / 2);
-  framed.set(data, HEADER_BYTES);
-  return framed;
+  const time = timestamps ? `${at} ` : '';
+  if (!details) return time;
+  return `${time}com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId} `;
 }

@@ -47,13 +47,17 @@ export async function* searchLogs(
   const lines = reading.lines(query.follow);
   let isEmpty = true;
   try {
-    for await (const line of query.tail ? lastOf(lines, query.tail) : lines) {
-      if (line === END_OF_BACKLOG && isEmpty)
-        yield* unknownNames(modules.store.view(), query).map(({ data }) => data);
-      const mark = MARKS.get(line);
-      if (mark === undefined) yield line.data;
-      else if (query.hasMarks) yield Buffer.from(`${JSON.stringify(mark)}\n`);
-      isEmpty &&= line.isWarning === true;
+    for await (const batch of query.tail ? lastOf(lines, query.tail) : lines) {
+      const parts: Uint8Array[] = [];
+      for (const line of batch) {
+        if (line === END_OF_BACKLOG && isEmpty)
+          parts.push(...unknownNames(modules.store.view(), query).map(({ data }) => data));
+        const mark = MARKS.get(line);
+        if (mark === undefined) parts.push(line.data);
+        else if (query.hasMarks) parts.push(Buffer.from(`${JSON.stringify(mark)}\n`));
+        isEmpty &&= line.isWarning === true;
+      }
+      if (parts.length > 0) yield Buffer.concat(parts);
     }
   } catch (error) {
     if (codeOf(error) !== 'INVALID_ARGUMENT') throw error;

@@ -35,7 +35,7 @@ export async function* taskRecords(
   opts: LogOpts,
   modules: TaskSourceModules,
   signal: AbortSignal,
-): AsyncGenerator<LogRecord> {
+): AsyncGenerator<LogRecord[]> {
   const position = new Position();
   let tries = 0;
   while (!signal.aborted) {
@@ -47,9 +47,9 @@ export async function* taskRecords(
       continue;
     }
     try {
-      for await (const record of newRecords(place, opts, position, modules, signal)) {
+      for await (const records of newRecords(place, opts, position, modules, signal)) {
         tries = 0;
-        yield record;
+        yield records;
       }
       // The stream of a container that has not started ends immediately: query it again.
       if (!opts.follow || place.task.status.state !== TaskState.Starting) return;
@@ -93,16 +93,29 @@ async function* newRecords(
   position: Position,
   { dialer, clock }: TaskSourceModules,
   signal: AbortSignal,
-): AsyncGenerator<LogRecord> {
+): AsyncGenerator<LogRecord[]> {
   const client = dialer.client('NodeLogs', addr, 'node');
-  const records = nodeRecords(
-    (wire, stop) => client.read({ taskId: task.id, stdout, stderr, ...wire }, { signal: stop }),
+  const { id: taskId, serviceId } = task;
+  const request = { taskId, stdout, stderr, wholeLines: position.isAtStart };
+  const batches = nodeRecords(
+    (wire, stop) => client.read({ ...request, ...wire }, { signal: stop }),
     position.resume(range),
     clock,
     signal,
   );
-  for await (const record of records)
-    if (position.advance(record)) yield { ...record, taskId: task.id, serviceId: task.serviceId, nodeId };
+  for await (const batch of batches) {
+    const records = batch.filter((record) => position.advance(record));
+    if (records.length > 0)
+      yield records.map(({ stderr, at, atNs, data }) => ({
+        taskId,
+        serviceId,
+        nodeId,
+        stderr,
+        at,
+        atNs,
+        data,
+      }));
+  }
 }
 
 /** Waits before reconnecting. Returns false if reading should end instead. */

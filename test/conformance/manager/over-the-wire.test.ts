@@ -119,16 +119,16 @@ test('the output of tasks comes over the wire, and a reader that leaves ends wha
   const opts = { stdout: true, stderr: true, follow: false };
 
   const events: string[] = [];
-  for await (const piece of broker.read({ serviceId: 'web' as ServiceId }, { ...opts, tail: 1 }))
-    if ('data' in piece) events.push(Buffer.from(piece.data).toString());
+  for await (const pieces of broker.read({ serviceId: 'web' as ServiceId }, { ...opts, tail: 1 }))
+    for (const piece of pieces) if ('data' in piece) events.push(Buffer.from(piece.data).toString());
   t.deepEqual(events, ['two\n']);
   t.is(await ended.promise, task);
 
   const left = Promise.withResolvers<string>();
   net.server.remove('NodeLogs');
   net.server.add('NodeLogs', 'node', talking(left.resolve));
-  for await (const piece of broker.read({ serviceId: 'web' as ServiceId }, { ...opts, follow: true })) {
-    t.true('data' in piece);
+  for await (const pieces of broker.read({ serviceId: 'web' as ServiceId }, { ...opts, follow: true })) {
+    t.true(pieces.some((piece) => 'data' in piece));
     break;
   }
   t.is(await left.promise, task);

@@ -123,19 +123,19 @@ export class EngineLab implements AsyncDisposable {
   /** Resolves when the container has printed this text within one line. */
   async untilSaid(id: string, text: string): Promise<void> {
     const lines = this.engine.containers.logs(id, { stdout: true, stderr: true, follow: true });
-    for await (const { data } of lines) if (data.toString().includes(text)) return;
+    for await (const records of lines) if (records.some(({ data }) => data.includes(text))) return;
     throw new Error(`container ${id} ended without saying ${text}`);
   }
 
   /** Returns the container's output so far. */
   async said(id: string): Promise<{ out: string; err: string }> {
     const text = { stdout: '', stderr: '' };
-    for await (const { stream, data } of this.engine.containers.logs(id, {
+    for await (const records of this.engine.containers.logs(id, {
       stdout: true,
       stderr: true,
       follow: false,
     }))
-      text[stream] += data.toString();
+      for (const { stream, data } of records) text[stream] += data.toString();
     return { out: text.stdout, err: text.stderr };
   }
 

@@ -77,7 +77,7 @@ export class KeptLogs implements AsyncDisposable {
    */
   async *ofRemovedTask(
     taskId: string,
-    range: Pick<LogQuery, 'sinceNs' | 'untilNs' | 'tail' | 'streams'>,
+    range: Pick<LogQuery, 'sinceNs' | 'untilNs' | 'tail'>,
     signal: AbortSignal,
   ): AsyncGenerator<readonly FoundRecord[]> {
     const { LogSearch } = await import('./search/search.ts');

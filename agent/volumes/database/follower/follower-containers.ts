@@ -85,7 +85,9 @@ export class FollowerContainers implements FollowerProcesses {
     if (container === undefined) return undefined;
     const sinceNs = BigInt(Math.floor(modules.clock.wallMs() - RECENT_MS)) * 1_000_000n;
     const opts = { stdout: false, stderr: true, follow: false, sinceNs, tail: 20 };
-    const lines = await Array.fromAsync(containers.logs(container.id, opts), ({ data }) => `${data}`);
+    const lines = (await Array.fromAsync(containers.logs(container.id, opts)))
+      .flat()
+      .map(({ data }) => `${data}`);
     return lines.length === 0 ? undefined : wordsOf([...new Set(lines)].join(' '));
   }
 

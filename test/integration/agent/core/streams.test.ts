@@ -233,12 +233,13 @@ test('logs: follow returns the last lines and then new output until the containe
     Cmd: ['sh', '-c', 'for i in 1 2 3 4 5; do echo line$i; done; sleep 0.3; echo last'],
   });
   const lines: string[] = [];
-  for await (const { data } of containers.logs(id, { stdout: true, stderr: true, follow: true, tail: 2 }))
-    lines.push(data.toString());
+  for await (const records of containers.logs(id, { stdout: true, stderr: true, follow: true, tail: 2 }))
+    lines.push(...records.map(({ data }) => data.toString()));
   t.is(lines.at(-1), 'last\n');
   const all: string[] = [];
   const times: string[] = [];
-  for await (const { data, at } of containers.logs(id, { stdout: true, stderr: true, follow: false })) {
+  const batches = await Array.fromAsync(containers.logs(id, { stdout: true, stderr: true, follow: false }));
+  for (const { data, at } of batches.flat()) {
     all.push(data.toString());
     times.push(at);
   }

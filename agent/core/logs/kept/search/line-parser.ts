@@ -27,7 +27,7 @@ export interface Line {
 
 /**
  * Turns the bytes of a log, cut anywhere, into lines. It works on slices of long strings, which is several times faster than
- * the buffer for each record that `parseRecord` makes.
+ * the buffer for each record that `parseRecords` makes.
  */
 export class LineParser {
   /** The time of the last record. */

@@ -6,6 +6,7 @@ import { type LoggedTask, type PresentTask, type TaskFilter, taskFilter } from '
 import { Cursor } from './cursor.ts';
 import { type LineFilter, lineFilter } from './line-filter.ts';
 import { type Line, textOf } from './line-parser.ts';
+import { StepPool } from './step-pool.ts';
 import { findTailStart } from './tail.ts';
 import { type LogPlaces, TaskLog } from './task-log.ts';
 
@@ -17,8 +18,6 @@ export interface LogQuery extends TaskSelection, LineConditions {
   readonly untilNs?: bigint;
   /** Number of last selected lines, of all tasks together. */
   readonly tail?: number;
-  /** By default both. */
-  readonly streams?: { readonly stdout: boolean; readonly stderr: boolean };
   /** If given, the data of a record is a `FoundLine` in JSON with this name of the node. Otherwise it is the line as written. */
   readonly node?: string;
 }
@@ -78,16 +77,14 @@ export class LogSearch implements Disposable {
   /** The beginning of the last complete round. */
   #lastRoundMs: number | undefined;
   #progress = EARLIEST;
+  #pool = new StepPool();
 
   constructor(folder: string, query: LogQuery) {
-    const { sinceNs, untilNs, streams } = query;
-    const matches = lineFilter(query);
+    const { sinceNs, untilNs } = query;
     this.#folder = folder;
     this.#query = query;
     this.#isSelected = taskFilter(query);
-    this.#matches = streams
-      ? (line) => (line.isStderr ? streams.stderr : streams.stdout) && matches(line)
-      : matches;
+    this.#matches = lineFilter(query);
     this.#since = sinceNs === undefined ? EARLIEST : stampOfNs(sinceNs);
     this.#until = untilNs === undefined ? LATEST : stampOfNs(untilNs);
     this.#places = {
@@ -105,6 +102,7 @@ export class LogSearch implements Disposable {
   step({ present, nowMs, workMs }: StepFacts): StepResult {
     this.#present = new Map(present.map((one) => [one.task.id, one]));
     [this.#nowMs, this.#ahead] = [nowMs, stampOfMs(nowMs + AHEAD_MS_MAX)];
+    this.#pool = new StepPool();
     this.#round ??= this.#runRound();
     const endMs = performance.now() + workMs;
     const records: FoundRecord[] = [];
@@ -229,11 +227,10 @@ export class LogSearch implements Disposable {
 
   #recordOf(task: LoggedTask, line: Line, isBacklog: boolean): FoundRecord {
     const { node } = this.#query;
-    // Pooled buffers would be copied with their whole pool to the main thread.
     const data =
       node === undefined
-        ? new Uint8Array(Buffer.from(line.hasNewline ? `${line.bytes}\n` : line.bytes, 'latin1'))
-        : ENCODER.encode(`${JSON.stringify(foundLine(node, task, line))}\n`);
+        ? this.#pool.encode(line.hasNewline ? `${line.bytes}\n` : line.bytes, 'latin1')
+        : this.#pool.encode(`${JSON.stringify(foundLine(node, task, line))}\n`, 'utf8');
     return { at: `${line.at}Z`, stderr: line.isStderr, data, isBacklog };
   }
 }

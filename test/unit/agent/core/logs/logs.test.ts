@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import type { LogOpts } from '#agent/core/engine.ts';
-import { LineCutter, nanosecondsOf, parseRecord } from '#agent/core/logs/format.ts';
+import { parseRecords } from '#agent/core/logs/format.ts';
 import { GAP_TEXT } from '#agent/core/logs/gaps.ts';
 import { LineParser } from '#agent/core/logs/kept/search/line-parser.ts';
 import { followLog, readLog } from '#agent/core/logs/reader.ts';
@@ -22,48 +22,40 @@ test.afterEach.always(() => rmSync(folder, { recursive: true }));
 const line = (second: number, text: string, stream = 'stdout', flag = 'F') =>
   `2026-11-21T09:17:${String(second).padStart(2, '0')}.000000005+00:00 ${stream} ${flag} ${text}\n`;
 
+const nanosecondsOf = (at: string): bigint => Temporal.Instant.from(at).epochNanoseconds;
+const parseRecord = (text: string) => parseRecords(Buffer.from(text))[0];
+
 const ENDED = AbortSignal.abort();
 const ALL: LogOpts = { stdout: true, stderr: true, follow: false };
 
 async function read(opts: Partial<LogOpts> = {}): Promise<string> {
   let text = '';
   const never = new AbortController().signal;
-  for await (const { data } of readLog(join(folder, 'log'), { ...ALL, ...opts }, ENDED, never))
-    text += data.toString();
+  for await (const records of readLog(join(folder, 'log'), { ...ALL, ...opts }, ENDED, never))
+    for (const { data } of records) text += data.toString();
   return text;
 }
 
 test.serial(
   'log records: complete lines get their newline back, partial ones do not; invalid text is ignored',
   (t) => {
-    t.deepEqual(parseRecord(Buffer.from(line(1, 'a b').trimEnd())), {
+    t.deepEqual(parseRecord(line(1, 'a b')), {
       stream: 'stdout',
       full: true,
       at: '2026-11-21T09:17:01.000000005Z',
       data: Buffer.from('a b\n'),
     });
-    t.is(parseRecord(Buffer.from(line(1, 'part', 'stderr', 'P').trimEnd()))?.data.toString(), 'part');
-    t.is(parseRecord(Buffer.from(line(1, '').slice(0, -1)))?.data.toString(), '\n');
+    t.is(parseRecord(line(1, 'part', 'stderr', 'P'))?.data.toString(), 'part');
+    t.is(parseRecord(line(1, ''))?.data.toString(), '\n');
     for (const torn of [
       '',
       '2026',
       '2026-11-21T09:17:01.000000005+00:00 stdo',
       line(1, 'x', 'stdin').trimEnd(),
     ])
-      t.is(parseRecord(Buffer.from(torn)), undefined, torn);
+      t.is(parseRecord(`${torn}\n`), undefined, torn);
   },
 );
-
-test.serial('line cutter: returns complete lines, however the input is split', (t) => {
-  const cutter = new LineCutter();
-  const lines = ['ab', 'c\nd', '\n', '\ne'].flatMap((piece) => cutter.push(Buffer.from(piece)));
-  t.deepEqual(lines.map(String), ['abc', 'd', '']);
-});
-
-test.serial('log times: exact to the nanosecond', (t) => {
-  t.is(nanosecondsOf('1970-01-01T00:00:01.000000002Z'), 1_000_000_002n);
-  t.is(nanosecondsOf('1970-01-01T00:00:01Z'), 1_000_000_000n);
-});
 
 test.serial('reading: begins with rotated files; filters by stream, time and tail', async (t) => {
   writeFileSync(join(folder, 'log.2'), line(1, 'one'));
@@ -74,6 +66,7 @@ test.serial('reading: begins with rotated files; filters by stream, time and tai
   t.is(await read({ tail: 2 }), 'three\nfour\n');
   t.is(await read({ tail: 3 }), 'two\nthree\nfour\n');
   t.is(await read({ tail: 2, stderr: false }), 'three\nfour\n');
+  t.is(await read({ tail: 3, stderr: false }), 'three\nfour\n', 'the tail counts both streams');
   t.is(await read({ tail: 0 }), '');
   t.is(await read({ sinceNs: nanosecondsOf('2026-11-21T09:17:03Z') }), 'three\nfour\n');
   t.is(await read({ untilNs: nanosecondsOf('2026-11-21T09:17:03Z') }), 'one\ntwo\n');
@@ -129,13 +122,14 @@ test.serial('following: continues through a rotation until the log ends', async 
   writeFileSync(path, line(1, 'one'));
   const ended = new AbortController();
   const got: string[] = [];
-  for await (const { data } of readLog(
+  for await (const [record] of readLog(
     path,
     { ...ALL, follow: true },
     ended.signal,
     new AbortController().signal,
   )) {
-    got.push(data.toString().trim());
+    if (record === undefined) continue;
+    got.push(record.data.toString().trim());
     if (got.length === 1) await appendFile(path, line(2, 'two'));
     if (got.length === 2) {
       await rename(path, `${path}.1`);

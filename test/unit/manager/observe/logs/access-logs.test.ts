@@ -20,7 +20,7 @@ function dialerOf(logs: Logs): Pick<RpcDialer, 'client'> {
       const seconds = logs[addr.replace(/:.*/, '')];
       if (seconds === undefined) throw new ShoalError('UNAVAILABLE', 'no answer');
       const records = seconds
-        .map((second) => ({ at: new Date(second * 1_000).toISOString(), data: Buffer.from(String(second)) }))
+        .map((second) => ({ at: new Date(second * 1_000).toISOString(), data: Buffer.from(`${second}\n`) }))
         .filter(({ at }) => parseTimestampNs(at) >= BigInt(sinceNs));
       yield { records: tail < 0 ? records : records.slice(Math.max(0, records.length - tail)) };
       if (follow) await once(signal, 'abort');
@@ -35,8 +35,8 @@ function reading({ store, clock }: TestStore, logs: Logs, query: AccessLogQuery)
   const lines: string[] = [];
   const modules = { store, clock, dialer: dialerOf(logs), random: seededRandom(1) };
   const ended = (async () => {
-    for await (const line of readAccessLogs(query, modules, stop.signal))
-      lines.push(Buffer.from(line).toString().trim());
+    for await (const chunk of readAccessLogs(query, modules, stop.signal))
+      lines.push(...Buffer.from(chunk).toString().trim().split('\n'));
   })();
   return {
     async until(count: number): Promise<string[]> {

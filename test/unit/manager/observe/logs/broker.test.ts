@@ -28,6 +28,7 @@ interface Request {
   readonly untilNs: string;
   readonly tail: number;
   readonly follow: boolean;
+  readonly wholeLines: boolean;
 }
 /** The responses of a node: batches of records, then a failure, silence or the end. */
 type Script = (request: Request, signal: AbortSignal) => AsyncIterable<readonly Record_[]>;
@@ -89,17 +90,17 @@ function textOf(piece: LogPiece): string {
   return 'gaps' in piece ? `gaps: ${piece.gaps.join(' | ')}` : Buffer.from(piece.data).toString().trimEnd();
 }
 
-async function allOf(pieces: AsyncIterable<LogPiece>): Promise<string[]> {
+async function allOf(pieces: AsyncIterable<readonly LogPiece[]>): Promise<string[]> {
   const output: string[] = [];
-  for await (const piece of pieces) output.push(textOf(piece));
+  for await (const batch of pieces) output.push(...batch.map(textOf));
   return output;
 }
 
 /** Reads in the background. `told` holds the output so far. */
-function reading(pieces: AsyncIterable<LogPiece>): { told: string[]; ended: Promise<void> } {
+function reading(pieces: AsyncIterable<readonly LogPiece[]>): { told: string[]; ended: Promise<void> } {
   const output: string[] = [];
   const ended = (async () => {
-    for await (const piece of pieces) output.push(textOf(piece));
+    for await (const batch of pieces) output.push(...batch.map(textOf));
   })();
   return { told: output, ended };
 }
@@ -189,6 +190,21 @@ test('logs: unavailable nodes are reported as gaps, and the other output is comp
   t.deepEqual(told, ['a1', 'b1', 'gaps: node n2 is not available: no data from the node for 10000 ms']);
 });
 
+test('logs: a node that searches for a minute and sends empty messages is not reported as unavailable', async (t) => {
+  const { nodes, broker, opened, web1 } = await setUp();
+  nodes.scripts.set('n1:2378', async function* (_request, signal) {
+    for (let step = 0; step < 12; step++) {
+      await opened.clock.sleep(5_000, signal);
+      yield [];
+    }
+    yield [line(1, 'found')];
+  });
+  const { told, ended } = reading(broker.read({ taskId: web1 }, ALL));
+  await opened.clock.advance(70_000);
+  await ended;
+  t.deepEqual(told, ['found']);
+});
+
 test('logs: tasks without output or container are not reported as gaps', async (t) => {
   const { nodes, broker, opened } = await setUp();
   nodes.says('n1:2378', line(1, 'a1'));
@@ -250,6 +266,10 @@ test('logs follow: after a broken connection, continues after the last record', 
   await opened.clock.advance(20_000);
   await ended;
   t.deepEqual(told, ['part 1', 'part 2', 'part 3']);
+  t.deepEqual(
+    nodes.requests.map((request) => request.wholeLines),
+    [true, false, false],
+  );
   t.deepEqual(
     nodes.requests.map(({ sinceNs, tail }) => [sinceNs, tail]),
     [
@@ -317,7 +337,7 @@ async function bytesOf(
   shape: Parameters<typeof encodeLogs>[1],
 ): Promise<Buffer> {
   const source = (async function* () {
-    yield* pieces;
+    yield pieces;
   })();
   const chunks: Uint8Array[] = [];
   for await (const chunk of encodeLogs(source, shape)) chunks.push(chunk);
@@ -366,7 +386,7 @@ test('logs: unfinished lines exceed the limit, the longest is cut and no byte is
   const long = record('x'.repeat(600));
   const other = { taskId: 't2' };
   const source = (async function* () {
-    yield* [record('a', other), long, long, record('b\n', other), record('y\n')];
+    yield [record('a', other), long, long, record('b\n', other), record('y\n')];
   })();
   t.deepEqual(await allOf(wholeLines(source, 1_000)), ['x'.repeat(1_200), 'ab', 'y']);
 });
@@ -376,7 +396,7 @@ test('as written: pieces of lines are not joined, and missing output is reported
   await using _ = opened;
   nodes.says('n1:2378', { ...line(1, ''), text: 'a' }, line(2, 'b'));
   const read = async (): Promise<string[]> =>
-    (await Array.fromAsync(broker.read({ taskId: web1 }, { ...FOLLOW, asWritten: true }))).map(textOf);
+    (await Array.fromAsync(broker.read({ taskId: web1 }, { ...FOLLOW, asWritten: true }))).flat().map(textOf);
   t.deepEqual(await read(), ['a', 'b']);
   await opened.store.update({ changes: [nodeState('n1', 'down')] });
   t.deepEqual(await read(), ['gaps: node n1 is not available']);

@@ -61,7 +61,7 @@ test('failure logs: the last 20 lines are plain, short and without secrets, and 
   const numbers = Array.from({ length: 30 }, (_, index) => String(index));
   const written = [...numbers, '\u001b[31mwrong\thunter2\u001b[0m\r', `${'x'.repeat(495)}hunter2 and more`];
   const { opened, failure, lines, changes } = await fail(t, async function* () {
-    yield* written.map(pieceOf);
+    yield written.map(pieceOf);
   });
   t.deepEqual(lines(), [...numbers.slice(12), 'wrong\t***', `${'x'.repeat(495)}*** a…`]);
   t.is(changes(), 1);
@@ -72,7 +72,7 @@ test('failure logs: the last 20 lines are plain, short and without secrets, and 
 
 test('failure logs: a node that stalls gives the lines that have arrived', async (t) => {
   const { opened, lines } = await fail(t, async function* (_selector, _opts, signal) {
-    yield pieceOf('first');
+    yield [pieceOf('first')];
     await once(signal as AbortSignal, 'abort');
   });
   t.is(lines(), undefined);

@@ -17,7 +17,7 @@ class Told {
     this.#wake();
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<TimedRecord> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<TimedRecord[]> {
     try {
       for (;;) {
         const next = this.#waiting.shift();
@@ -25,7 +25,7 @@ class Told {
         if (next === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
         else {
           this.taken++;
-          yield next;
+          yield [next];
         }
       }
     } finally {
@@ -42,7 +42,8 @@ function setUp(count: number) {
   const stop = new AbortController();
   const merged: number[] = [];
   const reading = (async () => {
-    for await (const { atNs } of merge.records(stop.signal)) merged.push(Number(atNs));
+    for await (const records of merge.records(stop.signal))
+      merged.push(...records.map(({ atNs }) => Number(atNs)));
   })();
   return { clock, merge, sources, stop, told: merged, reading };
 }
@@ -139,8 +140,8 @@ test('merge: when the reader stops, all sources are closed', async (t) => {
 test('merge: the failure of a source ends the result with that failure', async (t) => {
   const merge = new StreamMerger<TimedRecord>({ clock: new VirtualClock() });
   merge.add(
-    (async function* (): AsyncGenerator<TimedRecord> {
-      yield at(1);
+    (async function* (): AsyncGenerator<TimedRecord[]> {
+      yield [at(1)];
       throw new Error('torn');
     })(),
   );

@@ -17,10 +17,10 @@ async function setUp(): Promise<{ lab: ApiLab; asked: Read[]; id: string }> {
     async *readAccessLogs(query) {
       yield Buffer.from(JSON.stringify({ ...query, sinceNs: query.sinceNs?.toString() }));
     },
-    async *read(...args: Read): AsyncGenerator<LogPiece> {
+    async *read(...args: Read): AsyncGenerator<LogPiece[]> {
       requests.push(args);
       const who = { taskId: 't' as TaskId, serviceId: 's' as never, nodeId: 'n' as never };
-      yield { ...who, stderr: false, at: '2026-01-01T00:00:00Z', atNs: 0n, data: Buffer.from('hello\n') };
+      yield [{ ...who, stderr: false, at: '2026-01-01T00:00:00Z', atNs: 0n, data: Buffer.from('hello\n') }];
     },
   };
   const lab = await ApiLab.open({ logs });

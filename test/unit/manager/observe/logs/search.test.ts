@@ -20,7 +20,11 @@ const NODES = ['n1', 'n2', 'n3'].map((name) => nodeReady(name));
 
 /** Messages of a node. Without text, a message says that all lines before its second were sent. */
 function sent(second: number, text = '', isBacklog = text !== ''): { records: object[] } {
-  return { records: [{ at: new Date(second * 1_000).toISOString(), data: Buffer.from(text), isBacklog }] };
+  return {
+    records: [
+      { at: new Date(second * 1_000).toISOString(), data: Buffer.from(text && `${text}\n`), isBacklog },
+    ],
+  };
 }
 
 async function* nothing(): ReturnType<Answer> {
@@ -48,8 +52,8 @@ async function search(
   const lines: string[] = [];
   let hasEnded = false;
   const reading = (async () => {
-    for await (const line of searchLogs(all, modules, new AbortController().signal))
-      if (lines.push(Buffer.from(line).toString().trim()) >= count) break;
+    for await (const chunk of searchLogs(all, modules, new AbortController().signal))
+      if (lines.push(...Buffer.from(chunk).toString().trim().split('\n')) >= count) break;
   })().finally(() => (hasEnded = true));
   await repeatUntil(
     () => hasEnded,
@@ -178,7 +182,12 @@ test('search: one user cannot take all searches of the nodes', async (t) => {
   const open = async (name: string): Promise<[string, AsyncGenerator<Uint8Array>]> => {
     const query = { caller: callerOf(name, { default: 'deployer' }), names: [], follow: false };
     const lines = searches.use(broker.search(query, new AbortController().signal));
-    return [Buffer.from((await lines.next()).value as Uint8Array).toString(), lines];
+    return [
+      Buffer.from((await lines.next()).value as Uint8Array)
+        .toString()
+        .trim(),
+      lines,
+    ];
   };
   const [, first] = await open('ann');
   for (let count = 1; count < 5; count++) t.is((await open('ann'))[0], 'line');
