@@ -1,4 +1,5 @@
 import type { Duplex } from 'node:stream';
+import { countUsedBuffers } from '../base/used-buffers.ts';
 
 /**
  * Copies between a client and a server in both directions. The client may end its input early; the end of the server's
@@ -18,6 +19,7 @@ export function splice(client: Duplex, server: Duplex, onBroken?: (error: unknow
     server.destroy();
   });
   client.pipe(server).pipe(client);
+  for (const side of [client, server]) side.on('data', (chunk: Buffer) => countUsedBuffers(chunk.length));
   if (client.destroyed) server.destroy();
   else if (server.destroyed) broken(server.errored ?? undefined);
 }

@@ -1,6 +1,8 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { invalid } from '../base/errors.ts';
+import { countUsedBuffers } from '../base/used-buffers.ts';
+import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import type { RelayRequest, RelayStart } from '../gen/shoal.ts';
 import type { CallInfo, Client, Implementation } from './types.ts';
 
@@ -8,6 +10,15 @@ import type { CallInfo, Client, Implementation } from './types.ts';
 
 /** One write can be a whole reply, which may exceed the limit of a message. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
+/**
+ * Each message has a fixed cost, so writes are joined up to this size. With one more read of 64 KiB, a message stays below the
+ * 256 KiB from which the daemon's malloc(3) maps new pages.
+ */
+const BATCH_BYTES = 160 * 1024;
+/** More data probably follows so many bytes. Fewer are sent at once. */
+const BULK_BYTES = 16 * 1024;
+/** The socket, the batch, protobufjs and grpc-js each copy the data into a new buffer. */
+const COPIES = 4;
 
 interface Data {
   readonly data: Uint8Array;
@@ -57,7 +68,7 @@ export function relayService(
 
 /** Returns the two ends of a connection. Each direction ends separately; destroying one end destroys the other. */
 function connectedPair(): readonly [Duplex, Duplex] {
-  const [near, far] = duplexPair();
+  const [near, far] = duplexPair({ highWaterMark: BATCH_BYTES });
   for (const [one, other] of [
     [near, far],
     [far, near],
@@ -69,9 +80,30 @@ function connectedPair(): readonly [Duplex, Duplex] {
 }
 
 async function* messagesFrom(far: Duplex): AsyncGenerator<Data> {
-  for await (const chunk of far.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>)
-    for (let at = 0; at < chunk.length; at += MESSAGE_BYTES_MAX)
-      yield { data: chunk.subarray(at, at + MESSAGE_BYTES_MAX) };
+  for await (const first of far.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    const batch = await batchOf(first, far);
+    for (let at = 0; at < batch.length; at += MESSAGE_BYTES_MAX)
+      yield { data: batch.subarray(at, at + MESSAGE_BYTES_MAX) };
+    countUsedBuffers(batch.length * COPIES);
+  }
+}
+
+/** Joins a chunk with those that follow it in this turn of the event loop. */
+async function batchOf(first: Buffer, far: Duplex): Promise<Buffer> {
+  const chunks = [first];
+  let [bytes, hasWaited] = [first.length, false];
+  while (bytes < BATCH_BYTES) {
+    const chunk = far.readableLength > 0 ? (far.read() as Buffer | null) : null;
+    if (chunk !== null) {
+      chunks.push(chunk);
+      bytes += chunk.length;
+      continue;
+    }
+    if (hasWaited || bytes < BULK_BYTES) break;
+    hasWaited = true;
+    await yieldToEventLoop();
+  }
+  return chunks.length === 1 ? first : Buffer.concat(chunks);
 }
 
 /** Passes the messages to the reader of `connection`. */
@@ -79,9 +111,11 @@ function receive(messages: AsyncIterable<Data>, far: Duplex, connection: Duplex,
   async function* bytes(): AsyncGenerator<Uint8Array> {
     try {
       // A pair of streams never completes an empty write.
-      for await (const { data } of messages)
+      for await (const { data } of messages) {
         if (data.length > 0) yield data;
         else onEmpty?.();
+        countUsedBuffers(data.length * COPIES);
+      }
     } catch (error) {
       connection.destroy(error as Error);
     }

@@ -9,7 +9,7 @@ import type { Attachment } from '../../core/execs/io.ts';
 import { logAttributes, logTag } from '../../core/logs/attributes.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { streamFrame, streamMediaType } from './frames.ts';
-import { parseDetachKeys, pumpInput, writeTo } from './pump.ts';
+import { parseDetachKeys, pumpInput, writeOutput, writeTo } from './pump.ts';
 
 const NS_PER_SECOND = 1_000_000_000n;
 
@@ -154,7 +154,7 @@ export function connectClient(
   const attachment = wants.live ? engine.containers.attach(container.id) : undefined;
   const client = open();
   const show = async ({ stream: from, data }: Pick<LogRecord, 'stream' | 'data'>): Promise<void> => {
-    if (wants[from]) await writeTo(client, wants.framed ? streamFrame(from, data) : data);
+    if (wants[from]) await writeOutput(client, wants.framed ? streamFrame(from, data) : data);
   };
   for (const event of ['finish', 'close']) client.once(event, () => attachment?.close());
   if (attachment && hasStdin && wants.stdin)

@@ -16,7 +16,7 @@ import { connect } from './connect.ts';
 import { EXEC, EXEC_START } from './container-shape.ts';
 import { terminalSize } from './containers.ts';
 import { streamFrame, streamMediaType } from './frames.ts';
-import { parseDetachKeys, pumpInput, writeTo } from './pump.ts';
+import { parseDetachKeys, pumpInput, writeOutput, writeTo } from './pump.ts';
 
 /** Routes for commands in running containers, and for connections to their ports. */
 export function execRoutes({ engine }: { engine: Engine }): Route[] {
@@ -175,7 +175,7 @@ async function show(
   if (output === undefined) return;
   try {
     for await (const data of output as AsyncIterable<Buffer>)
-      await writeTo(client, raw ? data : streamFrame(name, data));
+      await writeOutput(client, raw ? data : streamFrame(name, data));
   } catch {
     // Reading a terminal fails with EIO after its process has ended.
   }

@@ -1,19 +1,18 @@
 import type { Duplex } from 'node:stream';
 import { invalid } from '#proto/base/errors.ts';
+import { drained } from '#proto/base/wake.ts';
+import { countStreamed, freeingBuffers } from '../../core/linux/memory.ts';
 
 /** Writes the data and waits while the stream's buffer is full. Does nothing if the stream is closed. */
 export async function writeTo(stream: Duplex, data: Uint8Array): Promise<void> {
   if (stream.destroyed || stream.writableEnded) return;
-  if (stream.write(data)) return;
-  await new Promise<void>((resolve) => {
-    const done = (): void => {
-      stream.off('drain', done);
-      stream.off('close', done);
-      resolve();
-    };
-    stream.on('drain', done);
-    stream.on('close', done);
-  });
+  if (!stream.write(data)) await drained(stream);
+}
+
+/** Like `writeTo` for a process's output, which its reader and its frame have each put into a new buffer. */
+export async function writeOutput(client: Duplex, data: Uint8Array): Promise<void> {
+  await writeTo(client, data);
+  countStreamed(data.length, 2);
 }
 
 /** Receives a client's input. */
@@ -30,7 +29,7 @@ export async function pumpInput(
 ): Promise<'ended' | 'detached'> {
   const scanner = detachKeys === undefined ? undefined : new DetachScanner(detachKeys);
   try {
-    for await (const chunk of client.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    for await (const chunk of freeingBuffers<Buffer>(client.iterator({ destroyOnReturn: false }))) {
       const { pass, detached } = scanner?.scan(chunk) ?? { pass: chunk, detached: false };
       if (pass.length > 0) await sink.write(pass);
       if (detached) return 'detached';

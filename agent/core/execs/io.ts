@@ -11,6 +11,9 @@ const BEHIND_BYTES_MAX = 1024 * 1024;
  */
 const LAST_BYTES_MAX = 4 * BEHIND_BYTES_MAX;
 
+/** conmon sends 8 KiB at a time. Packets that have arrived together are passed on together, up to about this size. */
+const JOINED_BYTES = 128 * 1024;
+
 interface OutputChunk {
   readonly stream: 'stdout' | 'stderr';
   readonly data: Buffer;
@@ -156,7 +159,7 @@ class Session {
     this.#connection = connection;
     this.#next.resolve(connection);
     this.#next = Promise.withResolvers();
-    connection.socket.on('data', (packet: Buffer) => this.#spread(packet));
+    connection.socket.on('data', (packet: Buffer) => this.#receive(packet, connection));
     connection.socket.on('error', () => connection.socket.destroy());
     connection.socket.once('end', () => connection.socket.destroy());
     connection.socket.once('close', () => this.#ended(connection));
@@ -193,9 +196,18 @@ class Session {
     this.#clients.clear();
   }
 
-  /** The first byte of a packet names the stream: 2 is stdout, 3 is stderr. */
-  #spread(packet: Buffer): void {
-    const chunk: OutputChunk = { stream: packet[0] === 3 ? 'stderr' : 'stdout', data: packet.subarray(1) };
+  #receive(first: Buffer, connection: PacketSocket): void {
+    const packets = [first];
+    for (let bytes = first.length; bytes < JOINED_BYTES;) {
+      const packet = connection.maybeRead();
+      if (packet === undefined) break;
+      packets.push(packet);
+      bytes += packet.length;
+    }
+    for (const chunk of chunksOf(packets)) this.#spread(chunk);
+  }
+
+  #spread(chunk: OutputChunk): void {
     for (const client of this.#clients) client.push(chunk);
     if (!this.#waitsForClients) this.#dropSlowClients();
     else if (!this.#allKeepUp()) this.#connection?.socket.pause();
@@ -218,6 +230,16 @@ class Session {
     const connection = this.#connection;
     this.#connection = undefined;
     connection?.socket.destroy();
+  }
+}
+
+/** Joins neighbouring packets of one stream. The first byte of a packet names the stream: 2 is stdout, 3 is stderr. */
+function* chunksOf(packets: readonly Buffer[]): Generator<OutputChunk> {
+  const parts: Buffer[] = [];
+  for (const [index, packet] of packets.entries()) {
+    parts.push(packet.subarray(1));
+    if (packets[index + 1]?.[0] === packet[0]) continue;
+    yield { stream: packet[0] === 3 ? 'stderr' : 'stdout', data: Buffer.concat(parts.splice(0)) };
   }
 }
 

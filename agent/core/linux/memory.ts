@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
+import { countUsedBuffers } from '#proto/base/used-buffers.ts';
 import { dropPages, trimAllocator, trimAllocatorAsync } from './sys.ts';
 
 /** A range of this process's address space. */
@@ -31,23 +32,17 @@ export function parseDroppable(smaps: string, program: string): Mapping[] {
   });
 }
 
-/** Used stream buffers are garbage-collected after this many bytes. A collection takes less than a millisecond. */
-const FREE_EVERY_BYTES = 4 * 1024 * 1024;
 /** The allocator is trimmed after this many streamed bytes. Otherwise it holds some 30 MiB of free pages after 64 MiB. */
 const TRIM_EVERY_BYTES = 32 * 1024 * 1024;
-let [unfreedBytes, untrimmedBytes] = [0, 0];
+let untrimmedBytes = 0;
 
 /**
- * Counts the bytes that streams on this thread have processed, and frees their used buffers at intervals. Call it for each
- * chunk: otherwise V8 lets every thread keep more than 60 MiB of unused buffers. `copies` is the number of buffers that each
- * byte passes: if these add up to half of the heap, V8 collects the whole heap.
+ * Like `countUsedBuffers`, and also returns the freed memory to the kernel. Call it for each chunk of a stream. `copies` is
+ * the number of buffers that each byte passes.
  */
 export function countStreamed(bytes: number, copies = 1): void {
-  unfreedBytes += bytes * copies;
+  countUsedBuffers(bytes * copies);
   untrimmedBytes += bytes;
-  if (unfreedBytes < FREE_EVERY_BYTES) return;
-  unfreedBytes = 0;
-  freeUnusedBuffers();
   if (untrimmedBytes < TRIM_EVERY_BYTES) return;
   untrimmedBytes = 0;
   if (isMainThread) trimAllocatorAsync();
@@ -62,10 +57,4 @@ export async function* freeingBuffers<Chunk extends Uint8Array>(
     yield chunk;
     countStreamed(chunk.length);
   }
-}
-
-/** Frees the buffers that have become unused lately, if Node was started with --expose-gc. */
-function freeUnusedBuffers(): void {
-  const collect = (globalThis as { gc?: (opts: object) => void }).gc;
-  collect?.({ type: 'minor', execution: 'sync' });
 }

@@ -28,8 +28,15 @@ interface Frame {
  */
 export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
   let rest: Buffer = Buffer.alloc(0);
+  const later: Buffer[] = [];
+  let laterBytes = 0;
   for await (const chunk of chunks) {
-    rest = Buffer.concat([rest, chunk]);
+    later.push(chunk);
+    laterBytes += chunk.length;
+    // TLS delivers a large frame in many chunks. Joining at each would copy its start again and again.
+    if (rest.length + laterBytes < frameEnd(rest)) continue;
+    rest = Buffer.concat([rest, ...later.splice(0)]);
+    laterBytes = 0;
     const runs: { readonly stream: Frame['stream']; readonly pieces: Buffer[] }[] = [];
     for (let end = frameEnd(rest); end <= rest.length; end = frameEnd(rest)) {
       const stream = STREAMS[rest.readUInt8(0)] ?? 'error';
@@ -39,7 +46,7 @@ export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<F
     }
     for (const { stream, pieces } of runs) yield { stream, data: Buffer.concat(pieces) };
   }
-  if (rest.length > 0) throw new ShoalError('UNAVAILABLE', 'the output ends within a frame');
+  if (rest.length + laterBytes > 0) throw new ShoalError('UNAVAILABLE', 'the output ends within a frame');
 }
 
 function frameEnd(bytes: Buffer): number {

@@ -50,6 +50,17 @@ test('attach: a client that attaches before the start receives all output', asyn
   }
 });
 
+test('attach: much output on both streams at once stays apart, whole and in order', async (t) => {
+  const id = await lab.create({ Cmd: ['sh', '-c', 'seq 50000 >&2 & seq 100000 150000; wait'] });
+  const output = outputOf(lab.engine.containers.attach(id));
+  await lab.engine.containers.start(id);
+  const lines = (first: number, length: number): string =>
+    Array.from({ length }, (_, index) => `${first + index}\n`).join('');
+  const { stdout, stderr } = await output;
+  t.true(stdout === lines(100_000, 50_001));
+  t.true(stderr === lines(1, 50_000));
+});
+
 test('attach: input reaches the process; with StdinOnce its end does too', async (t) => {
   const { containers } = lab.engine;
   const id = await lab.create({ Cmd: ['wc', '-c'], OpenStdin: true, StdinOnce: true });
