@@ -8,6 +8,7 @@ import { Admission, type Calls, grpcHandlerOf } from './calls.ts';
 import { serverCredentials } from './credentials.ts';
 import { HeldIdentity } from './identity.ts';
 import { methodsOf, SERVICE_NAMES } from './methods.ts';
+import { widenRelayWindows } from './relay-window.ts';
 import { identityOf } from './tls.ts';
 import type {
   IdentitySource,
@@ -74,6 +75,7 @@ class GrpcServer implements RpcServer {
     'grpc.enable_channelz': 0,
   });
   readonly #services = new Map<ServiceName, Calls>();
+  readonly #windows = widenRelayWindows();
   #port = 0;
   #clusterId: ClusterId;
   /**
@@ -150,6 +152,7 @@ class GrpcServer implements RpcServer {
     await Promise.race([closed, waited.promise]);
     cancel();
     this.#unfollow();
+    this.#windows[Symbol.dispose]();
   }
 
   /**

@@ -1,5 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
+import type { ClientHttp2Stream, Http2Session } from 'node:http2';
 import { connect } from 'node:net';
+import { Readable } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
 import { systemClock } from '#proto/base/clock.ts';
 import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
@@ -90,6 +93,27 @@ test.before(async () => {
   ca = await testCa();
   manager = await ca.node('manager');
   worker = await ca.node('worker');
+});
+
+test.serial('relay: only a caller with a certificate may send more than 64 KiB ahead', async (t) => {
+  await using net = await wire(worker);
+  net.server.add('ApiRelay', 'anyone', {
+    async *connect(requests) {
+      for await (const _ of requests) yield { data: new Uint8Array() };
+    },
+  });
+  let session: Http2Session | undefined;
+  const note = (message: unknown): void => {
+    session = (message as { stream: ClientHttp2Stream }).stream.session;
+  };
+  subscribe('http2.client.stream.created', note);
+  t.teardown(() => void unsubscribe('http2.client.stream.created', note));
+  const windowOf = async (dialer: RpcDialer, expect: 'node' | 'anyone'): Promise<number> => {
+    await Array.fromAsync(dialer.client('ApiRelay', net.addr, expect).connect(Readable.from([{}])));
+    return Math.min(session?.remoteSettings.initialWindowSize ?? 0, session?.state.remoteWindowSize ?? 0);
+  };
+  t.true((await windowOf(net.dial(manager.identity), 'node')) > 1_000_000);
+  t.true((await windowOf(net.dial(), 'anyone')) < 65_536);
 });
 
 test("call: the response arrives, and the server knows the caller's identity", async (t) => {
