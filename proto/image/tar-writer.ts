@@ -85,7 +85,8 @@ function record(key: string, value: string): Buffer {
 }
 
 function ustar(entry: TarEntry, flag = FLAGS[entry.type]): Buffer {
-  const block = Buffer.alloc(BLOCK);
+  // Only `allocUnsafe` uses Node's pool, which is several times faster.
+  const block = Buffer.allocUnsafe(BLOCK).fill(0);
   block.write(entry.name.slice(0, 100), 0, 'latin1');
   octal(block, 100, 8, entry.mode);
   octal(block, 108, 8, entry.uid);

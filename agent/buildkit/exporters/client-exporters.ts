@@ -58,7 +58,8 @@ function archiveOf(
   root: string,
   epoch: number | undefined,
 ): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
-  return epoch === undefined ? archiveOfRoot(root) : withTimes(() => epoch, archiveOfRoot(root));
+  const chunks = archiveOfRoot(root);
+  return epoch === undefined ? chunks.map((chunk) => Buffer.from(chunk)) : withTimes(() => epoch, chunks);
 }
 
 /** Mounts the images and returns the folders to send. The client merges them into one. */

@@ -3,7 +3,7 @@ import { basename, dirname, normalize } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { nameOf, type TarEntry, type TarSink } from '#proto/image/tar-entry.ts';
 import { headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
-import { contentOf, entryOf, itemsOf, typeOf } from '../image/tree/tree-reader.ts';
+import { contentOf, entryOf, itemsOf, READ_BYTES, typeOf } from '../image/tree/tree-reader.ts';
 import { Handle, unlessMissing } from '../linux/files/handle.ts';
 import { linkTarget, resolveLinks } from '../linux/files/root-path.ts';
 import { type IdMaps, type IdRange, toContainerId, toHostId } from '../linux/security/id-map.ts';
@@ -116,7 +116,10 @@ export function pathStat(root: ContainerRoot, path: string): PathStat {
   };
 }
 
-/** Returns the tar archive of a file or folder. The entry names begin with the name of that file or folder. */
+/**
+ * Returns the tar archive of a file or folder. The entry names begin with the name of that file or folder. Each chunk is valid
+ * until the next one is requested.
+ */
 export function* archiveAt(root: ContainerRoot, path: string): Generator<Buffer> {
   using found = findFile(root, path);
   const closed = resolvedPath(root, path) === '/' ? KERNEL_FOLDERS : new Set<string>();
@@ -124,14 +127,14 @@ export function* archiveAt(root: ContainerRoot, path: string): Generator<Buffer>
 }
 
 function* withContainerOwners(entries: Iterable<Located>, maps: IdMaps | undefined): Generator<Located> {
+  if (maps === undefined) return yield* entries;
   for (const { entry, path } of entries) {
-    const uid = maps ? toContainerId(maps.users, entry.uid) : entry.uid;
-    const gid = maps ? toContainerId(maps.groups, entry.gid) : entry.gid;
+    const [uid, gid] = [toContainerId(maps.users, entry.uid), toContainerId(maps.groups, entry.gid)];
     yield { entry: { ...entry, uid, gid }, path };
   }
 }
 
-/** Returns the tar archive of a whole root file system. */
+/** Like `archiveAt`, for a whole root file system. */
 export function* archiveOfRoot(root: string, idMaps?: IdMaps): Generator<Buffer> {
   yield* pieces(withContainerOwners(below(root, ''), idMaps));
 }
@@ -158,26 +161,27 @@ function* below(host: string, prefix: string, closed?: ReadonlySet<string>): Gen
   }
 }
 
-/** Joins small parts, because an archive consists mostly of 512-byte headers. The receiver may keep the buffers. */
+/** Joins small parts, because an archive consists mostly of 512-byte headers. Large parts pass without a copy. */
 function* pieces(entries: Iterable<Located>): Generator<Buffer> {
-  let parts: Buffer[] = [];
+  const joined = Buffer.allocUnsafe(PIECE_BYTES);
   let length = 0;
   for (const part of archiveParts(entries)) {
-    parts.push(Buffer.from(part));
-    length += part.length;
-    if (length < PIECE_BYTES) continue;
-    yield Buffer.concat(parts);
-    parts = [];
-    length = 0;
+    if (length > 0 && length + part.length > PIECE_BYTES) {
+      yield joined.subarray(0, length);
+      length = 0;
+    }
+    if (part.length > PIECE_BYTES) yield part;
+    else length += part.copy(joined, length);
   }
-  yield Buffer.concat(parts);
+  yield joined.subarray(0, length);
 }
 
 function* archiveParts(entries: Iterable<Located>): Generator<Buffer> {
+  const buffer = Buffer.allocUnsafe(READ_BYTES);
   for (const { entry, path } of entries) {
     yield headerOf(entry);
     if (entry.type !== 'file' || entry.size === 0) continue;
-    yield* contentOf({ entry, path });
+    yield* contentOf({ entry, path }, buffer);
     yield paddingOf(entry.size);
   }
   yield TAR_END;

@@ -1,7 +1,6 @@
-import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { DiskReserve, writeFailure } from '../image/disk.ts';
-import { freeingBuffers } from '../linux/memory.ts';
+import { DiskReserve, throwWriteFailure } from '../image/disk.ts';
+import { writeStreamTo } from '../linux/files/stream-file.ts';
 
 /** Archives up to this size may use the disk reserve, so that an operator can copy a file on a nearly full disk. */
 const SMALL_ARCHIVE_BYTES = 16 * 1024 * 1024;
@@ -18,14 +17,5 @@ export function archiveRoom(file: string): (bytes: number) => void {
 
 /** Writes a client's archive to a new file, which the caller removes, also after a failure. */
 export async function receiveArchive(file: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
-  const take = archiveRoom(file);
-  try {
-    await using handle = await open(file, 'wx', 0o600);
-    for await (const chunk of freeingBuffers(archive)) {
-      take(chunk.length);
-      await handle.writeFile(chunk);
-    }
-  } catch (error) {
-    throw writeFailure(error);
-  }
+  await writeStreamTo(file, archive, archiveRoom(file)).catch(throwWriteFailure);
 }

@@ -8,6 +8,7 @@ import { userNamespaceOf } from '../containers/namespaces.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { chunksOf } from '../image/blobs.ts';
 import { removeMountFolder, unmountIfMountedAsync } from '../linux/files/mounts.ts';
+import { removeLargeFile } from '../linux/files/stream-file.ts';
 import type { ProcessRef } from '../linux/processes/process.ts';
 import { randomId } from '../names.ts';
 import type { PathStat } from './archive-entries.ts';
@@ -117,7 +118,7 @@ export class ContainerFiles {
         helpers.run(subject, 'write', { ...args, ...opts }),
       );
     } finally {
-      await rm(opts.file, { force: true });
+      await removeLargeFile(opts.file);
     }
     emitContainer(events, container, 'extract-to-dir');
   }
@@ -199,6 +200,6 @@ async function* readOnce(file: string): AsyncGenerator<Buffer> {
   try {
     yield* chunksOf(file);
   } finally {
-    await rm(file, { force: true });
+    await removeLargeFile(file);
   }
 }

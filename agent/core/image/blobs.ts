@@ -10,7 +10,8 @@ import { DiskReserve, moveToTrash, throwWriteFailure, uniquePath, writeFailure }
 import { DOCUMENT_BYTES_MAX } from './oci.ts';
 import { type BlobChunks, PartialBlob } from './partial-blob.ts';
 
-const READ_BYTES = 256 * 1024;
+/** Less than the 256 KiB from which the daemon's malloc(3) maps new pages for each buffer. */
+const READ_BYTES = 240 * 1024;
 
 /**
  * Reads a file from byte `start` to its end. The file is opened at the first read, so that open errors reach the
@@ -239,8 +240,10 @@ class Transfer {
       if (this.#opts.size !== undefined && this.size + chunk.length > this.#opts.size) {
         throw new WrongContent(`${this.#digest}: expected ${this.#opts.size} bytes, got more`);
       }
-      await this.#write(chunk);
+      // A failed write ends the transfer for good, so the hash may run ahead of it.
+      const written = this.#write(chunk);
       this.#hash.update(chunk);
+      await written;
       this.size += chunk.length;
       countStreamed(chunk.length);
       this.#disk.partial.bytesWritten(this.size);

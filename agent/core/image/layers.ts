@@ -233,18 +233,22 @@ export class LayerStore {
   async #unpack(chainId: Digest, diffIds: readonly Digest[], blob: string, opts: UnpackOpts): Promise<Layer> {
     const diffId = diffIds.at(-1) as Digest;
     const lowers = this.pathsTopFirst(diffIds.slice(0, -1));
-    const target = this.temporary();
-    await mkdir(target, { mode: 0o755 });
-    try {
-      const done = await this.#modules.pool.run('unpack', { blob, target, lowers }, opts);
-      if (done.diffId !== diffId) {
-        throw refused(`layer has diff id ${done.diffId}, expected ${diffId} as in the image config`);
-      }
-      return await this.#store(chainId, diffId, target, done.contentBytes);
-    } catch (error) {
-      if (existsSync(target)) moveToTrash(target, this.#trash);
-      throw error;
+    using tree = await this.newTree();
+    const done = await this.#modules.pool.run('unpack', { blob, target: tree.path, lowers }, opts);
+    if (done.diffId !== diffId) {
+      throw refused(`layer has diff id ${done.diffId}, expected ${diffId} as in the image config`);
     }
+    return await this.#store(chainId, diffId, tree.path, done.contentBytes);
+  }
+
+  /** Creates an empty folder for a layer's files. Disposal discards it, unless it has become a layer. */
+  async newTree(): Promise<{ readonly path: string } & Disposable> {
+    const path = this.temporary();
+    await mkdir(path, { mode: 0o755 });
+    const discard = (): void => {
+      if (existsSync(path)) moveToTrash(path, this.#trash);
+    };
+    return { path, [Symbol.dispose]: discard };
   }
 
   /** Returns an unused path on the same file system for a tree that may become a layer. */

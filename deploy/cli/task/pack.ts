@@ -1,7 +1,11 @@
-import { createReadStream, lstatSync, readdirSync, readlinkSync } from 'node:fs';
+import { closeSync, lstatSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs';
 import { refused } from '#proto/base/errors.ts';
+import { piecesOf } from '#proto/base/pieces.ts';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
+
+/** Each piece is one chunk of the request. An archive of small files would otherwise have one for each header. */
+const PIECE_BYTES = 256 * 1024;
 
 export interface PackOpts {
   /** Files keep their owners, instead of belonging to root. */
@@ -13,11 +17,14 @@ export interface PackOpts {
 interface Packing extends PackOpts {
   /** The first name of each file with hard links. */
   readonly linked: Map<string, string>;
+  /** Receives each read of a file. */
+  readonly buffer: Buffer;
 }
 
 /** Yields an archive of `path` under the name `name`. */
 export async function* packed(path: string, name: string, opts: PackOpts): AsyncGenerator<Uint8Array> {
-  yield* membersOf(nameOf(path), nameOf(name), { ...opts, linked: new Map() });
+  const packing: Packing = { ...opts, linked: new Map(), buffer: Buffer.allocUnsafe(PIECE_BYTES) };
+  yield* piecesOf(membersOf(nameOf(path), nameOf(name), packing), () => Buffer.allocUnsafe(PIECE_BYTES));
   yield TAR_END;
 }
 
@@ -40,7 +47,7 @@ async function* membersOf(path: string, name: string, packing: Packing): AsyncGe
   } else if (stats.isFile()) {
     const linkName = stats.nlink > 1 ? packing.linked.getOrInsert(identityOf(file), name) : name;
     yield headerOf(linkName === name ? { ...entry, size: stats.size } : { ...entry, type: 'link', linkName });
-    if (linkName === name && stats.size > 0) yield* contentOf(file, stats.size);
+    if (linkName === name && stats.size > 0) yield* contentOf(file, stats.size, packing.buffer);
   }
 }
 
@@ -50,9 +57,18 @@ function identityOf(file: Buffer): string {
   return `${dev}/${ino}`;
 }
 
-async function* contentOf(file: Buffer, size: number): AsyncGenerator<Uint8Array> {
-  const content = createReadStream(file, { end: size - 1 });
-  yield* content as AsyncIterable<Buffer>;
-  if (content.bytesRead < size) throw refused(`${file.toString()} has shrunk while it was copied: try again`);
+/** Each chunk is valid until the next one is requested. */
+function* contentOf(file: Buffer, size: number, buffer: Buffer): Generator<Uint8Array> {
+  const fd = openSync(file, 'r');
+  try {
+    for (let left = size; left > 0;) {
+      const length = readSync(fd, buffer, 0, Math.min(buffer.length, left), null);
+      if (length === 0) throw refused(`${file.toString()} has shrunk while it was copied: try again`);
+      yield buffer.subarray(0, length);
+      left -= length;
+    }
+  } finally {
+    closeSync(fd);
+  }
   yield paddingOf(size);
 }

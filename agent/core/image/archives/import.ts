@@ -6,8 +6,8 @@ import type { ContentLease } from '../content-leases.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
 import type { RunConfig } from '../run-config.ts';
-import { writeArchiveLayer, writeImage } from '../write.ts';
-import { spoolToFile } from './spool.ts';
+import { writeImage, writeLayer } from '../write.ts';
+import { spoolToFile, temporaryOf } from './spool.ts';
 
 export interface ImportOpts {
   readonly name?: Reference;
@@ -45,8 +45,10 @@ async function imageOf(
   { run, comment, platform = HOST_PLATFORM, signal }: ImportOpts,
   lease: ContentLease,
 ): Promise<StoredImage> {
-  const layer = await writeArchiveLayer(store, archive, lease, signal);
-  lease.add(layer.diffId);
-  await store.layerStore.unpack([layer.diffId], store.blobs.path(layer.descriptor.digest), { signal });
+  using tree = await store.layerStore.newTree();
+  await using blob = temporaryOf(store);
+  const packed = await store.pool.run('import', { archive, target: blob.path, tree: tree.path }, { signal });
+  const files = { tree: tree.path, adopt: true, keepEmpty: true, packed: { ...packed, file: blob.path } };
+  const layer = await writeLayer(store, undefined, files, lease);
   return await writeImage(store, { base: undefined, layer, run, platform, history: { comment } });
 }

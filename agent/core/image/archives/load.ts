@@ -14,6 +14,7 @@ import { type ArchiveFiles, archiveSource, readDocument, readJson, sizeOf } from
 import { ImageBatch } from './image-batch.ts';
 import { isWanted, type LayoutEntry, readLayout } from './layout.ts';
 import { extractArchive, spoolToFile } from './spool.ts';
+import { maybeTakeBlob } from './take-blob.ts';
 
 export interface LoadOpts {
   /** Load only the images for these platforms. Default: all images, and of each index one. */
@@ -47,6 +48,7 @@ export async function loadImages(
 ): Promise<LoadedImage[]> {
   await using file = await spoolToFile(store, body, opts.signal);
   await using tree = await extractArchive(store, file.path, opts.signal);
+  await file[Symbol.asyncDispose]();
   using batch = new ImageBatch(store);
   const archive = { store, batch, root: tree.path, opts };
   const loaded = await batch.rollBackOnFailure(() => loadAll(archive));
@@ -108,7 +110,10 @@ async function fetchVariants(
   isNamed: boolean,
 ): Promise<StoredImage[]> {
   const { store, batch, opts } = archive;
-  const from = { source: archiveSource(archive), signal: opts.signal, progress: loadingProgress(opts) };
+  const maybeStore = (layer: Descriptor): Promise<boolean> =>
+    maybeTakeBlob(store, archive, layer, opts.signal);
+  const source = { ...archiveSource(archive), maybeStore };
+  const from = { source, signal: opts.signal, progress: loadingProgress(opts) };
   const images: StoredImage[] = [];
   for (const manifest of manifests) {
     const isHidden = isNamed && images.length > 0;

@@ -1,6 +1,6 @@
-import { open, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { countStreamed } from '../../linux/memory.ts';
+import { removeLargeFile, writeStreamTo } from '../../linux/files/stream-file.ts';
 import { DiskReserve, writeFailure } from '../disk.ts';
 import type { ImageStore } from '../image-store.ts';
 
@@ -15,19 +15,17 @@ export async function spoolToFile(
   chunks: AsyncIterable<Uint8Array>,
   signal?: AbortSignal,
 ): Promise<TemporaryPath> {
-  const file = temporaryOf(store);
+  const path = store.blobs.temporary();
+  const file = { path, [Symbol.asyncDispose]: () => removeLargeFile(path) };
+  const reserve = new DiskReserve(dirname(path));
   try {
-    await using handle = await open(file.path, 'wx', 0o600);
-    const reserve = new DiskReserve(dirname(file.path));
-    for await (const chunk of chunks) {
+    await writeStreamTo(path, chunks, (bytes) => {
       signal?.throwIfAborted();
-      reserve.take(chunk.length);
-      await handle.writeFile(chunk);
-      countStreamed(chunk.length);
-    }
+      reserve.take(bytes);
+    });
     return file;
   } catch (error) {
-    await file[Symbol.asyncDispose]();
+    await rm(path, { force: true });
     throw writeFailure(error);
   }
 }

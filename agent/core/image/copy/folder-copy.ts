@@ -5,7 +5,7 @@ import { decodeFileName, nameOf, pathOf, type TarEntry } from '#proto/image/tar-
 import { headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { Handle } from '../../linux/files/handle.ts';
 import type { JobContext, PackedTree } from '../jobs/job-context.ts';
-import { packChunks } from '../jobs/pack.ts';
+import { compressTo } from '../jobs/pack.ts';
 import { clampedTime, setTime } from '../tree/attributes.ts';
 import { archiveOf, contentOf, READ_BYTES } from '../tree/tree-reader.ts';
 import { TreeWriter } from '../tree/tree-writer.ts';
@@ -85,7 +85,7 @@ export async function copyAsLayer(
     contentBytes = yield* copied(folder, target, context);
     yield TAR_END;
   }
-  const packed = await packChunks(folder.archive, chunks(), context);
+  const packed = await compressTo(folder.archive, chunks(), context);
   return { ...packed, contentBytes };
 }
 

@@ -1,24 +1,19 @@
 import { createHash } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
+import type { Digest } from '#proto/image/digest.ts';
 import { folderBytesSync } from '../../linux/files/folder.ts';
 import { countStreamed } from '../../linux/memory.ts';
 import { TarReader } from '../tar/reader.ts';
 import { withTimes } from '../tar/times.ts';
 import { archiveOf } from '../tree/tree-reader.ts';
-import { TreeWriter, type TreeWriterOpts } from '../tree/tree-writer.ts';
-import { decompressed } from './compression.ts';
+import { TreeWriter } from '../tree/tree-writer.ts';
+import { decompressed, plainChunks } from './compression.ts';
 import type { JobContext } from './job-context.ts';
 import type { JobTable } from './jobs.ts';
-import { compressTo, packChunks } from './pack.ts';
+import { compressTo } from './pack.ts';
 
-async function untar(
-  archive: string,
-  opts: TreeWriterOpts,
-  context: JobContext,
-): Promise<{ diffId: string; contentBytes: number }> {
-  using writer = new TreeWriter(opts);
-  const reader = new TarReader(writer);
-  const hash = createHash('sha256');
+/** Yields the uncompressed content of an archive. */
+async function* contentOf(archive: string, context: JobContext): AsyncGenerator<Buffer, void> {
   let read = 0;
   const onRead = (bytes: number): void => {
     read += bytes;
@@ -26,27 +21,50 @@ async function untar(
   };
   for await (const chunk of decompressed(archive, onRead)) {
     context.check();
-    hash.update(chunk);
-    reader.write(chunk);
+    yield chunk;
     countStreamed(chunk.length);
+  }
+}
+
+/** Yields the uncompressed content of an archive while it unpacks it. */
+async function* unpacking(
+  archive: string,
+  writer: TreeWriter,
+  context: JobContext,
+): AsyncGenerator<Buffer, void> {
+  const reader = new TarReader(writer);
+  for await (const chunk of contentOf(archive, context)) {
+    reader.write(chunk);
+    yield chunk;
   }
   reader.end();
   writer.finish();
-  return { diffId: `sha256:${hash.digest('hex')}`, contentBytes: writer.contentBytes };
+}
+
+async function digestOf(
+  chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
+  algorithm = 'sha256',
+): Promise<Digest> {
+  const hash = createHash(algorithm);
+  for await (const chunk of chunks) hash.update(chunk);
+  return `${algorithm}:${hash.digest('hex')}`;
 }
 
 export const archiveJobs: Omit<JobTable, 'hash' | 'copy' | 'copyPart'> = {
-  unpack: ({ blob, target, lowers }, context) =>
-    untar(blob, { root: target, lowers, whiteouts: true }, context),
+  async unpack({ blob, target, lowers }, context) {
+    using writer = new TreeWriter({ root: target, lowers, whiteouts: true });
+    const diffId = await digestOf(unpacking(blob, writer, context));
+    return { diffId, contentBytes: writer.contentBytes };
+  },
 
-  async diffId({ blob }, context) {
-    const hash = createHash('sha256');
-    for await (const chunk of decompressed(blob)) {
-      context.check();
-      hash.update(chunk);
-      countStreamed(chunk.length);
-    }
-    return `sha256:${hash.digest('hex')}`;
+  diffId: ({ blob }, context) => digestOf(contentOf(blob, context)),
+
+  digest: ({ file, algorithm }, { check }) => digestOf(plainChunks(file, check), algorithm),
+
+  async import({ archive, target, tree }, context) {
+    using writer = new TreeWriter({ root: tree, whiteouts: true });
+    const packed = await compressTo(target, unpacking(archive, writer, context), context);
+    return { ...packed, contentBytes: writer.contentBytes };
   },
 
   async pack({ tree, target, whiteouts }, context) {
@@ -54,7 +72,7 @@ export const archiveJobs: Omit<JobTable, 'hash' | 'copy' | 'copyPart'> = {
     const onFile = (bytes: number): void => {
       contentBytes += bytes;
     };
-    const packed = await packChunks(target, archiveOf(tree, { whiteouts, onFile }), context);
+    const packed = await compressTo(target, archiveOf(tree, { whiteouts, onFile }), context);
     return { ...packed, contentBytes };
   },
 
@@ -68,8 +86,9 @@ export const archiveJobs: Omit<JobTable, 'hash' | 'copy' | 'copyPart'> = {
   async extract({ archive, target, owner, asChroot = false }, context) {
     await mkdir(target, { recursive: true });
     const opts = { root: target, whiteouts: false, asChroot, ...(owner === undefined ? {} : { owner }) };
-    const { contentBytes } = await untar(archive, opts, context);
-    return { contentBytes };
+    using writer = new TreeWriter(opts);
+    for await (const _ of unpacking(archive, writer, context));
+    return { contentBytes: writer.contentBytes };
   },
 
   async remove({ path }) {

@@ -14,7 +14,8 @@ const MAGIC: readonly (readonly [Compression, Buffer])[] = [
   ['xz', Buffer.from([0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00])],
 ];
 const MAGIC_BYTES_MAX = 6;
-const CHUNK_BYTES = 256 * 1024;
+/** Less than the 256 KiB from which the daemon's malloc(3) maps new pages for each buffer. */
+const CHUNK_BYTES = 240 * 1024;
 
 /** Detects the compression format of a file from its first bytes. */
 function compressionOf(path: string): Compression {
@@ -36,7 +37,8 @@ export function compressionIn(head: Buffer): Compression {
 
 /**
  * Reads a file and decompresses it if necessary, with all its frames, members or streams. INVALID_ARGUMENT if it is
- * damaged or truncated. `onRead` receives the number of compressed bytes of each read.
+ * damaged or truncated. `onRead` receives the number of compressed bytes of each read. Each chunk is valid until the next
+ * one is requested. May block: never use it on the daemon's main thread.
  */
 export async function* decompressed(
   path: string,
@@ -44,9 +46,9 @@ export async function* decompressed(
 ): AsyncGenerator<Buffer, void> {
   const compression = compressionOf(path);
   if (compression === 'xz' || compression === 'bzip2') return yield* decompressWith(compression, path);
+  if (compression === 'none') return yield* plainChunks(path, onRead);
   const file = createReadStream(path, { highWaterMark: CHUNK_BYTES });
   if (onRead) file.on('data', (chunk) => onRead(chunk.length));
-  if (compression === 'none') return yield* file as AsyncIterable<Buffer>;
   const opts = { chunkSize: CHUNK_BYTES };
   const stream =
     compression === 'gzip'
@@ -58,5 +60,19 @@ export async function* decompressed(
     throw invalid(`${compression}: ${(error as Error).message}`, { cause: error });
   } finally {
     file.destroy();
+  }
+}
+
+/** Reads a file as it is, with synchronous calls. Each chunk is valid until the next one is requested. */
+export function* plainChunks(path: string, onRead?: (bytes: number) => void): Generator<Buffer, void> {
+  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  const fd = openSync(path, 'r');
+  try {
+    for (let length = readSync(fd, buffer); length > 0; length = readSync(fd, buffer)) {
+      onRead?.(length);
+      yield buffer.subarray(0, length);
+    }
+  } finally {
+    closeSync(fd);
   }
 }

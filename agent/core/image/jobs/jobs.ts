@@ -47,9 +47,13 @@ export interface JobTypes {
   unpack: { args: UnpackArgs; result: UnpackResult };
   /** Returns the digest of a layer's uncompressed archive. */
   diffId: { args: { readonly blob: string }; result: Digest };
+  /** Returns the digest of a file as it is. */
+  digest: { args: Readonly<Record<'file' | 'algorithm', string>>; result: Digest };
   pack: { args: PackArgs; result: PackedTree };
   /** Compresses any tar archive into a layer blob. */
   compress: { args: CompressArgs; result: PackResult };
+  /** Like `compress`, and in the same pass unpacks the archive into the empty folder `tree`, as a layer without a base. */
+  import: { args: Readonly<Record<'archive' | 'target' | 'tree', string>>; result: PackedTree };
   extract: { args: ExtractArgs; result: { readonly contentBytes: number } };
   remove: { args: { readonly path: string }; result: undefined };
   /** Returns the size of all files below a folder in bytes; with `filesOnly`, without symbolic links. */

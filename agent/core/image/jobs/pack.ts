@@ -1,10 +1,12 @@
 import { createHash, type Hash } from 'node:crypto';
-import { createWriteStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
-import { PassThrough, type Transform } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
+import { writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { pipeline } from 'node:stream';
 import { constants, createGzip, createZstdCompress } from 'node:zlib';
+import { piecesOf } from '#proto/base/pieces.ts';
+import { startWriteback } from '../../linux/files/writeback.ts';
 import { countStreamed } from '../../linux/memory.ts';
+import { gzipped } from './gzip.ts';
 import type { JobContext, PackResult } from './job-context.ts';
 
 export type LayerCompression = 'gzip' | 'zstd' | 'uncompressed';
@@ -15,43 +17,60 @@ export interface CompressArgs {
   readonly target: string;
   /** Default: gzip. */
   readonly compression?: LayerCompression;
-  /** Default: the fastest. */
+  /** Default: the fastest, because the user waits for it, and most layers travel only a local network. */
   readonly level?: number;
   /** Later modification times are clamped to this one, in seconds since the epoch. */
   readonly mtimeMax?: number;
 }
 
-/** The fastest compression level: the user waits for the compression, and most layers travel only a local network. */
-const GZIP = { level: 1, chunkSize: 256 * 1024 } as const;
+const CHUNK_BYTES = 240 * 1024;
+/** The disk gets a large blob while it is packed, so that the sync at its end has little left to wait for. */
+const WRITEBACK_EVERY_BYTES = 16 * 1024 * 1024;
 
-function compressorOf({ compression, level }: Partial<CompressArgs>): Transform {
-  if (compression === 'uncompressed') return new PassThrough();
-  if (compression !== 'zstd') return createGzip({ ...GZIP, ...(level !== undefined && { level }) });
-  const params = level === undefined ? {} : { [constants.ZSTD_c_compressionLevel]: level };
-  return createZstdCompress({ chunkSize: GZIP.chunkSize, params });
-}
-
-/** Writes chunks to a compressed file and returns the digests of the compressed and the uncompressed content. */
+/**
+ * Writes chunks to a compressed file and returns the digests of the compressed and the uncompressed content. Chunks need to
+ * be valid only until the next one is requested. Synchronous writes: call it on a worker thread.
+ */
 export async function compressTo(
   target: string,
-  chunks: AsyncIterable<Buffer>,
+  chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
   context: JobContext,
   compression: Partial<CompressArgs> = {},
 ): Promise<PackResult> {
-  const plain = createHash('sha256');
-  const packed = createHash('sha256');
-  await pipeline(
-    hashed(chunks, plain, context),
-    compressorOf(compression),
-    (output: AsyncIterable<Buffer>) => hashed(output, packed, context),
-    createWriteStream(target),
-  );
-  const { size } = await stat(target);
+  const [plain, packed] = [createHash('sha256'), createHash('sha256')];
+  await using file = await open(target, 'w');
+  let [size, writtenBack] = [0, 0];
+  for await (const parts of compressed(hashed(chunks, plain, context), compression)) {
+    for (const part of parts) {
+      writeFileSync(file.fd, part);
+      packed.update(part);
+      size += part.length;
+    }
+    if (size - writtenBack < WRITEBACK_EVERY_BYTES) continue;
+    startWriteback(file.fd);
+    writtenBack = size;
+  }
   return { diffId: `sha256:${plain.digest('hex')}`, digest: `sha256:${packed.digest('hex')}`, size };
 }
 
-async function* hashed(
+async function* compressed(
   chunks: AsyncIterable<Buffer>,
+  { compression = 'gzip', level }: Partial<CompressArgs>,
+): AsyncGenerator<readonly Buffer[], void> {
+  if (compression === 'gzip' && level === undefined) return yield* gzipped(chunks);
+  // A compression stream keeps a reference to each chunk that it is given.
+  const pieces = piecesOf(chunks, () => Buffer.allocUnsafe(CHUNK_BYTES));
+  const params = level === undefined ? {} : { [constants.ZSTD_c_compressionLevel]: level };
+  const compressor = (): NodeJS.ReadWriteStream =>
+    compression === 'zstd'
+      ? createZstdCompress({ chunkSize: CHUNK_BYTES, params })
+      : createGzip({ chunkSize: CHUNK_BYTES, level });
+  const output = compression === 'uncompressed' ? pieces : pipeline(pieces, compressor(), () => undefined);
+  for await (const part of output as AsyncIterable<Buffer>) yield [part];
+}
+
+async function* hashed(
+  chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
   hash: Hash,
   context: JobContext,
 ): AsyncGenerator<Buffer> {
@@ -61,37 +80,4 @@ async function* hashed(
     countStreamed(chunk.length);
     yield chunk;
   }
-}
-
-/** Size of the pieces that are compressed. An archive of small files consists of many short chunks. */
-const PIECE_BYTES = 256 * 1024;
-
-/**
- * Copies chunks into new buffers of equal size. The archive reader reuses its buffer, but the compression stream keeps a
- * reference to each chunk that it is given.
- */
-async function* copied(chunks: Iterable<Buffer>): AsyncGenerator<Buffer> {
-  let piece = Buffer.allocUnsafe(PIECE_BYTES);
-  let used = 0;
-  for (const chunk of chunks) {
-    for (let at = 0; at < chunk.length;) {
-      const length = chunk.copy(piece, used, at);
-      at += length;
-      used += length;
-      if (used < PIECE_BYTES) continue;
-      yield piece;
-      piece = Buffer.allocUnsafe(PIECE_BYTES);
-      used = 0;
-    }
-  }
-  if (used > 0) yield piece.subarray(0, used);
-}
-
-/** Compresses an archive to a layer blob. Chunks need to be valid only until the next one is requested. */
-export function packChunks(
-  target: string,
-  chunks: Iterable<Buffer>,
-  context: JobContext,
-): Promise<PackResult> {
-  return compressTo(target, copied(chunks), context);
 }

@@ -194,11 +194,13 @@ export class Fetcher {
     return isUnpacked && this.#store.blobs.has((layers[index] as Descriptor).digest);
   }
 
-  async #download({ digest, size }: Descriptor, opts: FetchOpts): Promise<void> {
+  async #download(layer: Descriptor, opts: FetchOpts): Promise<void> {
+    const { digest, size } = layer;
     const { blobs } = this.#store;
     const id = shortId(digest);
     if (this.#downloads.isFull) opts.progress({ id, status: 'Waiting' });
     const make = async (): Promise<true> => {
+      if (await opts.source.maybeStore?.(layer)) return true;
       const ingest = (from: ContentSource): Promise<void> =>
         blobs.ingest(digest, (offset) => from.blob(digest, offset, opts.signal, size), {
           size,

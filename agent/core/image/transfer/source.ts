@@ -14,6 +14,8 @@ export interface ContentSource {
   document(digest: Digest, isManifest: boolean, signal?: AbortSignal): Promise<Uint8Array>;
   /** Streams a blob from byte `offset`. `size` is the size of the whole blob, if known. */
   blob(digest: Digest, offset: number, signal?: AbortSignal, size?: number): Promise<BlobChunks>;
+  /** Puts a verified layer into the store in a cheaper way than `blob`. Returns false if it cannot. */
+  readonly maybeStore?: (layer: Descriptor) => Promise<boolean>;
   /** Throws if the reader may not have these blobs of an image, which are all stored by now. */
   readonly confirm?: (blobs: readonly Descriptor[], signal?: AbortSignal) => Promise<void>;
   /** The source to use if this one returned content that does not match the digest. */

@@ -56,7 +56,8 @@ export function isWhiteout(stats: Stats): boolean {
 /** Returns the file's status; undefined if the path does not exist or contains a non-folder. */
 export function lstatIfExists(path: string): Stats | undefined {
   try {
-    return lstatSync(pathOf(path));
+    // Creating an error takes much longer than the system call.
+    return lstatSync(pathOf(path), { throwIfNoEntry: false });
   } catch (error) {
     if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
     throw error;

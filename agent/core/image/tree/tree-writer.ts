@@ -12,6 +12,7 @@ import {
   openSync,
   renameSync,
   rmSync,
+  type Stats,
   symlinkSync,
   unlinkSync,
   writeSync,
@@ -125,8 +126,10 @@ export class TreeWriter implements TarSink {
     const parent = this.#folders.ensure(parts);
     if (this.#opts.whiteouts && base.startsWith(WHITEOUT)) return this.#whiteout(parent.path, base, entry);
     const path = `${parent.path}/${base}`;
-    if (this.#opts.keepKinds) requireSameKind(path, entry);
-    if (this.#opts.isInUse && entry.type === 'file' && lstatIfExists(path)?.isDirectory() === false)
+    const { keepKinds, isInUse } = this.#opts;
+    const existing = keepKinds || isInUse ? lstatIfExists(path) : undefined;
+    if (keepKinds) requireSameKind(existing, entry);
+    if (isInUse && entry.type === 'file' && existing?.isDirectory() === false)
       return this.#openFile(`${parent.path}/.shoal-cp-${randomUUID()}`, entry, path);
     if (entry.type !== 'directory') return this.#replacing(path, () => this.#make(path, entry));
     this.#folder(path, entry);
@@ -306,8 +309,7 @@ export class TreeWriter implements TarSink {
   }
 }
 
-function requireSameKind(path: string, entry: TarEntry): void {
-  const existing = lstatIfExists(path);
+function requireSameKind(existing: Stats | undefined, entry: TarEntry): void {
   if (!existing || existing.isSymbolicLink() || existing.isDirectory() === (entry.type === 'directory'))
     return;
   throw invalid(

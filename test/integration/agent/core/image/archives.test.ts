@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { createReadStream, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createReadStream, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { loadedLines, loadImages } from '#agent/core/image/archives/load.ts';
@@ -57,6 +57,20 @@ test('save and load: another node gets the same images, names and digests', asyn
     await saved(one, 'base:latest'),
     'equal images give equal archives',
   );
+});
+
+test('load: a layer is stored only if it matches its digest, and without the mode that the archive gives it', async (t) => {
+  const [one, two] = [await openStore(t), await openStore(t)];
+  const { content } = await makeImage(one, { files: FILES, name: 'app' });
+  const { digest } = content.layers[0]!;
+  const archive = await saved(one, 'app');
+  const damaged = Buffer.from(archive);
+  // The time in the gzip header: the layer still unpacks to the right files.
+  damaged[archive.indexOf(readFileSync(one.blobs.path(digest))) + 4] = 1;
+  await t.throwsAsync(load(two, damaged), { message: /layer verification failed/ });
+  t.false(two.blobs.has(digest));
+  await load(two, archive);
+  t.like(statSync(two.blobs.path(digest)), { mode: 0o100600, nlink: 1 });
 });
 
 test('save: an unknown image is reported before the stream starts', async (t) => {
