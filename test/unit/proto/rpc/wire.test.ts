@@ -98,7 +98,7 @@ test.before(async () => {
 test.serial('relay: only a caller with a certificate may send more than 64 KiB ahead', async (t) => {
   await using net = await wire(worker);
   net.server.add('ApiRelay', 'anyone', {
-    async *connect(requests) {
+    async *connect(requests: AsyncIterable<unknown>) {
       for await (const _ of requests) yield { data: new Uint8Array() };
     },
   });
