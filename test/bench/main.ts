@@ -38,7 +38,8 @@ const QUIET_WAIT_MS = 10_000;
 async function main(): Promise<void> {
   const [name] = positionals;
   if (name === undefined) return await list();
-  const bench = await find(name);
+  const whole = await find(name);
+  const bench = whole.only?.(flags.slice) ?? whole;
   const programs = await programsOf(bench.peer);
   const second = bench.secondPeer && (await programsOf(bench.secondPeer));
   const runs = runsOf(bench);
@@ -46,7 +47,7 @@ async function main(): Promise<void> {
   const before = loadNote();
   await runBench(
     bench,
-    { runs, slices: flags.slice },
+    { runs, slices: bench === whole ? flags.slice : [] },
     {
       ...(await bench.subjects(programs, second)),
       say: (step) => console.error(step),
@@ -99,7 +100,7 @@ function profileInto(folder: string): void {
 function report(name: string, bench: Bench, outcome: Outcome, notes: readonly string[]): void {
   const quiet = `${outcome.noisy} of ${outcome.slices} slices began on a machine that was busy otherwise`;
   if (flags.json) for (const line of linesOf(name, bench, outcome)) console.log(JSON.stringify(line));
-  else console.log(tableOf(name, bench, outcome));
+  else console.log(bench.table?.(outcome.figures) ?? tableOf(name, bench, outcome));
   for (const note of [...notes, quiet]) console.error(note);
 }
 

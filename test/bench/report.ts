@@ -1,7 +1,7 @@
 import Table from 'cli-table3';
-import type { FigureValues, Outcome } from './runner.ts';
+import type { Outcome } from './runner.ts';
 import { median, rangeOf } from './statistics.ts';
-import type { Bench, Figure } from './subject.ts';
+import type { Bench, Figure, FigureValues } from './subject.ts';
 
 /** One figure as printed by `--json`: medians, and the ratio Shoal / peer. */
 export interface FigureLine {

@@ -1,10 +1,4 @@
-import type { Bench, Subject } from './subject.ts';
-
-/** Values of one figure, in the order of measurement. */
-export interface FigureValues {
-  readonly ours: number[];
-  readonly theirs: number[];
-}
+import type { Bench, FigureValues, Subject } from './subject.ts';
 
 export interface RunOpts {
   readonly runs: number;

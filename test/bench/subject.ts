@@ -18,6 +18,12 @@ export interface Sample {
   readonly value: number;
 }
 
+/** Values of one figure, in the order of measurement. */
+export interface FigureValues {
+  readonly ours: number[];
+  readonly theirs: number[];
+}
+
 /** One side of a comparison, Shoal or a peer; both run the same slices. */
 export interface Subject {
   readonly name: string;
@@ -45,6 +51,10 @@ export interface Bench {
   /** Time limit of a slice. */
   readonly sliceMsMax: number;
   readonly runs: number;
+  /** Returns the benchmark of only these slices, if `--slice` can also name parts of a slice. */
+  only?(slices: readonly string[]): Bench;
+  /** Returns the text that replaces the usual table. */
+  table?(figures: ReadonlyMap<string, FigureValues>): string;
   /** `second` has the programs of `secondPeer`. */
   subjects(
     programs: Programs,

@@ -8,6 +8,7 @@ import { namespaceOf, runCommand } from '#deploy/local/lan.ts';
 import { selfSignedFiles } from '#test/support/self-signed.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { type Usage, usageIn } from '../engines/accounting.ts';
+import { afterBuilds, BUILD_FIGURES } from '../engines/builds-in-a-row.ts';
 import { DockerEngine } from '../engines/docker-engine.ts';
 import { API_VERSION } from '../engines/engine.ts';
 import { IMAGE, imageRoot, importImage, STOPPABLE_COMMAND } from '../engines/image.ts';
@@ -47,8 +48,9 @@ export const bench: Bench = {
       goal: 1.1,
       peer: 'after 50',
     },
+    ...BUILD_FIGURES,
   ],
-  slices: ['idle', 'deployments'],
+  slices: ['idle', 'deployments', 'builds'],
   warmUp: 'none',
   sliceMsMax: 30 * MINUTE_MS,
   runs: 1,
@@ -57,6 +59,7 @@ export const bench: Bench = {
       pairedSubjects(new AsyncDisposableStack(), {
         idle: (_lab, signal) => idle(docker, proxies, signal),
         deployments: (_lab, signal) => afterDeployments(signal),
+        builds: (_lab, signal) => afterBuilds(REST_MS, signal),
       }),
     ),
 };

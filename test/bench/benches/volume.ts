@@ -16,6 +16,8 @@ const MANY: Layout = { bytes: 0, files: Math.round(200_000 * benchSize()) };
 const WARM_UP: Layout = { bytes: 20_000_000, files: 200 };
 const STOP_MS_MAX = 3_000;
 const PAUSE_MS_MAX = 1_000;
+/** The size of the database in each slice. */
+const DATABASE_GB: Readonly<Record<string, number>> = { pause: 1, 'pause-2gb': 2 };
 /** Written to /proc/PID/clear_refs, it resets the process's peak of resident memory. */
 const RESET_PEAK = '5';
 
@@ -50,6 +52,8 @@ export const bench: Bench = {
       goal: 2,
       peer: 'pause',
     },
+    { name: 'pause-2gb', meaning: 'the pause with 2 GB of tables', unit: 'ms', goal: 1, peer: 'goal' },
+    { name: 'pause-2gb-for-clients', meaning: 'as pause-for-clients', unit: 'ms', goal: 2, peer: 'pause' },
     {
       name: 'pause-many-files',
       meaning: 'the pause with 200,000 unchanged files and one changed',
@@ -66,7 +70,7 @@ export const bench: Bench = {
       peer: 'Shoal',
     },
   ],
-  slices: ['move', 'large', 'memory', 'pause', 'pause-many-files', 'standby-memory'],
+  slices: ['move', 'large', 'memory', 'pause', 'pause-2gb', 'pause-many-files', 'standby-memory'],
   warmUp: 'warm-up',
   sliceMsMax: 600_000,
   runs: 3,
@@ -93,7 +97,7 @@ class VolumeLab {
   readonly #rsync: string;
   #cluster: LocalCluster | undefined;
   #volumes = 0;
-  /** The samples of the slice `pause` that only one of the two subjects has taken so far. */
+  /** The samples of a slice with a database that only one of the two subjects has taken so far. */
   #pauses: Sample[] | undefined;
 
   constructor(rsync: string) {
@@ -112,7 +116,7 @@ class VolumeLab {
   }
 
   async ours(slice: string, signal: AbortSignal): Promise<Sample[]> {
-    if (slice === 'pause') return await this.#sharedPauses();
+    if (slice in DATABASE_GB) return await this.#sharedPauses(slice);
     if (slice === 'pause-many-files') {
       await using many = await this.#volume(MANY, 'single', signal);
       return [{ figure: slice, value: await many.copyToStandby(1) }];
@@ -125,11 +129,11 @@ class VolumeLab {
   }
 
   async theirs(slice: string, signal: AbortSignal): Promise<Sample[]> {
-    if (slice === 'pause') {
-      const { value } = (await this.#sharedPauses()).find(({ figure }) => figure === 'pause') as Sample;
+    if (slice in DATABASE_GB) {
+      const { value } = (await this.#sharedPauses(slice)).find(({ figure }) => figure === slice) as Sample;
       return [
-        { figure: 'pause', value: PAUSE_MS_MAX },
-        { figure: 'pause-for-clients', value },
+        { figure: slice, value: PAUSE_MS_MAX },
+        { figure: `${slice}-for-clients`, value },
       ];
     }
     if (slice === 'pause-many-files') return [{ figure: slice, value: PAUSE_MS_MAX }];
@@ -140,9 +144,9 @@ class VolumeLab {
   }
 
   /** Measures once for both subjects, because the clients' wait is compared with the pause of the same minute. */
-  async #sharedPauses(): Promise<Sample[]> {
-    const samples =
-      this.#pauses ?? (await measurePauses(this.#cluster as LocalCluster, `db-${++this.#volumes}`));
+  async #sharedPauses(slice: string): Promise<Sample[]> {
+    const database = { name: `db-${++this.#volumes}`, gb: DATABASE_GB[slice] as number, figure: slice };
+    const samples = this.#pauses ?? (await measurePauses(this.#cluster as LocalCluster, database));
     this.#pauses = this.#pauses ? undefined : samples;
     return samples;
   }

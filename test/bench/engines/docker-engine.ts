@@ -40,6 +40,8 @@ export class DockerEngine implements Engine {
   readonly socket: string;
   /** Name of its network namespace. */
   readonly namespace: string;
+  /** Its IP address, once it has been started. */
+  address = '';
   readonly #cluster: string;
   readonly #controlGroup: string;
   readonly #programs: Programs;
@@ -65,10 +67,11 @@ export class DockerEngine implements Engine {
     await mkdir(this.folder, { recursive: true });
     const lan = await openLan(this.#cluster);
     await addNode(lan, this.#cluster, NODE, 1);
+    this.address = nodeAddress(lan, 1);
     await this.resume(signal);
     if (!this.#swarm) return;
     await this.#client.call('POST', '/swarm/init', {
-      body: { ListenAddr: '0.0.0.0:2377', AdvertiseAddr: nodeAddress(lan, 1), Spec: {} },
+      body: { ListenAddr: '0.0.0.0:2377', AdvertiseAddr: this.address, Spec: {} },
       signal,
     });
   }

@@ -15,9 +15,17 @@ import { benchSize } from '../size.ts';
 import type { Sample } from '../subject.ts';
 
 const PORT = 8000;
-/** pgbench fills 15 MB for each unit. */
-const SCALE = Math.ceil(67 * benchSize());
+/** pgbench fills 15 MB for each unit of its scale. */
+const SCALE_PER_GB = 67;
 const SECONDS = Math.max(30, Math.round(60 * benchSize()));
+
+interface Database {
+  readonly name: string;
+  /** The size of its tables. */
+  readonly gb: number;
+  /** The name of the figure for its pause. */
+  readonly figure: string;
+}
 
 function setStandby(cluster: E2eCluster, interval: string): Promise<string> {
   return cluster.shoal('m1', ['swarm', 'update', '--label-add', `shoal.volume.standby=${interval}`]);
@@ -32,7 +40,7 @@ function pgbench(host: string, ...args: string[]): Promise<string> {
 }
 
 /** Measures the pauses for the standby copies of PostgreSQL under pgbench, and then of its volume without changes. */
-export async function measurePauses(local: LocalCluster, name: string): Promise<Sample[]> {
+export async function measurePauses(local: LocalCluster, { name, gb, figure }: Database): Promise<Sample[]> {
   using docker = new DockerCli(local.name);
   using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-bench-'));
   const cluster = new E2eCluster(local, { docker, folder: folder.path });
@@ -40,7 +48,8 @@ export async function measurePauses(local: LocalCluster, name: string): Promise<
   await installDatabaseImage(cluster, [POSTGRES]);
   await DatabaseService.create(cluster, { database: POSTGRES, name, port: PORT });
   await waitFor('the database answers', () => POSTGRES.prepare(at).then(() => true));
-  await pgbench(at.host, '--initialize', '--init-steps=dtGvp', `--scale=${SCALE}`);
+  const scale = Math.ceil(SCALE_PER_GB * gb * benchSize());
+  await pgbench(at.host, '--initialize', '--init-steps=dtGvp', `--scale=${scale}`);
   await setStandby(cluster, '10s');
   // The first two rounds fill the folders.
   for (const _ of [1, 2]) await nextCopy(cluster, name);
@@ -78,8 +87,8 @@ export async function measurePauses(local: LocalCluster, name: string): Promise<
   await cluster.docker('m1', 'service', 'rm', name);
   await waitFor('the volume is removed', () => cluster.shoal('m1', ['volume', 'rm', name]));
   return [
-    { figure: 'pause', value: Math.max(...pauses) },
-    { figure: 'pause-for-clients', value: longestTransactionMs(folder.path) },
+    { figure, value: Math.max(...pauses) },
+    { figure: `${figure}-for-clients`, value: longestTransactionMs(folder.path) },
     { figure: 'pause-unchanged', value: unchangedMs },
   ];
 }
