@@ -61,8 +61,10 @@ reset() {
     docker -H "$host" ps -aq | xargs -r docker -H "$host" rm -f
     docker -H "$host" system prune -af
     docker -H "$host" volume prune -af
-    docker -H "$host" import - "$IMAGE" <"$ROOT_ARCHIVE"
   done
+  docker import - "$IMAGE" <"$ROOT_ARCHIVE"
+  # A second import would have another digest, and the worker would fetch the manager's image during a row.
+  if ours; then docker save "$IMAGE" | worker load; fi
 }
 
 . ./group.sh

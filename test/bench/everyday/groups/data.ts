@@ -8,6 +8,9 @@ const local = rowsBy(['manager']);
 const NO_COPY = { before: 'rm -rf copy' };
 const SAME_OUTPUT = 'cmp out $IN/big';
 const SAME_INSIDE = 'holds /tmp/copy; inside rm -r /tmp/copy';
+/** Counts blocks, because `wc -c` of busybox is slower than the engines. */
+const SINK = 'busybox dd bs=64k iflag=fullblock of=/dev/null <$IN/big 2>&1';
+const ALL_READ = 'has "^$((N * 1000 / 65536))[+][01] records in"';
 const RUN = 'docker run --rm --network none --log-driver none';
 
 /** Rows for a task whose layer has the file or directory /$DATA. */
@@ -21,7 +24,7 @@ const COPIES = [
     ...NO_COPY,
     peer: 'docker cp $TASK:/$DATA copy',
   }),
-  worker('export', 'docker export $TASK', 'tar -xOf out $DATA | wc -c | cmp - bytes'),
+  task('export', 'docker export $TASK', 'tar -xOf out $DATA | wc -c | cmp - bytes'),
   worker(
     'commit',
     'docker commit $TASK committed',
@@ -49,26 +52,15 @@ export const BYTES: Group = {
   rows: [
     ...COPIES,
     task('exec-out', 'docker exec $TASK busybox cat /big', SAME_OUTPUT),
-    task(
-      'exec-in',
-      'docker exec -i $TASK busybox dd bs=64k of=/dev/null <$IN/big 2>&1',
-      'has "^$(<bytes) bytes"',
-    ),
+    task('exec-in', `docker exec -i $TASK ${SINK}`, ALL_READ),
     manager('shoal-exec-out', 'shoal service exec -T app -- busybox cat /big', SAME_OUTPUT, {
       peer: 'docker exec $TASK busybox cat /big',
     }),
-    manager(
-      'shoal-exec-in',
-      'shoal service exec -T app -- busybox dd bs=64k of=/dev/null <$IN/big 2>&1',
-      'has "^$(<bytes) bytes"',
-      { peer: 'docker exec -i $TASK busybox dd bs=64k of=/dev/null <$IN/big 2>&1' },
-    ),
+    manager('shoal-exec-in', `shoal service exec -T app -- ${SINK}`, ALL_READ, {
+      peer: `docker exec -i $TASK ${SINK}`,
+    }),
     local('run-out', `${RUN} -v $IN:/in:ro $IMAGE busybox cat /in/big`, SAME_OUTPUT),
-    local(
-      'run-in',
-      `${RUN} -i $IMAGE busybox dd bs=64k of=/dev/null <$IN/big 2>&1`,
-      'has "^$(<bytes) bytes"',
-    ),
+    local('run-in', `${RUN} -i $IMAGE ${SINK}`, ALL_READ),
   ],
 };
 
@@ -80,7 +72,7 @@ export const FILES: Group = {
   ...withData('tree'),
   rows: [
     ...COPIES,
-    worker('diff', 'docker diff $TASK', 'names "^A /tree/.*dat$" $N'),
+    task('diff', 'docker diff $TASK', 'names "^A /tree/.*dat$" $N'),
     worker('ps-size', 'docker ps -s --format {{.Size}}', 'has "^[1-9].*[kMG]B .virtual"', CONSTANT),
   ],
 };

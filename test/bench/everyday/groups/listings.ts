@@ -100,7 +100,8 @@ export const SERVICES: Group = {
   prepare: `echo $TURN >value
     { echo services:
       for at in $(seq $N); do
-        echo "  web$at: {image: '$IMAGE', command: [obedient], configs: [config$at], secrets: [secret$at],"
+        echo "  web$at: {image: '$IMAGE', configs: [config$at], secrets: [secret$at],"
+        echo "    command: [sh, -c, 'busybox httpd -h /bin; exec obedient'],"
         echo "    deploy: {labels: {shoal.http.host: web$at.localhost, shoal.http.port: '80'}}}"
       done
       for kind in config secret; do echo $kind's:'; seq -f "  $kind%g: {file: value}" $N; done

@@ -31,7 +31,7 @@ export const PROJECT: Group = {
       } >compose.yaml
     }
     runs() { await "is \\$(running \${*:2}) $1"; }
-    deployed() { if [ $(running) != $N ]; then up; if ours; then shoal start -y; fi; fi; }
+    deployed() { if [ $(running) != $N ]; then up; if ours; then shoal start -y; fi; runs $N; fi; }
     starts() {
       for host in $(hosts); do docker -H $host ps -q | xargs -r docker -H $host inspect -f {{.State.StartedAt}}; done | sort
     }`,
@@ -108,7 +108,7 @@ export const SOURCES: Group = {
     }
     built() { with 'build: app'; }
     mounted() {
-      if ours; then from=app; else from=server; rsync -a app/ server; fi
+      if ours; then from=app; else from=server; rsync -a --modify-window=-1 app/ server; fi
       with "image: '$IMAGE', volumes: ['./$from/tree:/tree:ro']"
     }`,
   prepare: `mkdir app; cp -a $IN/tree app; edit; printf 'FROM %s\\nCOPY tree /tree\\n' $IMAGE >app/Dockerfile`,
@@ -118,7 +118,7 @@ export const SOURCES: Group = {
     local('build-unchanged', BUILD, IS_BUILT, { before: 'docker build app' }),
     manager('deploy-build', DEPLOY, IS_DEPLOYED, { peer: `${UP} --build`, before: 'built; edit' }),
     manager('deploy-mount', DEPLOY, IS_DEPLOYED, {
-      peer: `rsync -a app/ server; ${UP}`,
+      peer: `rsync -a --modify-window=-1 app/ server; ${UP}`,
       before: 'mounted; edit',
     }),
   ],
