@@ -46,7 +46,7 @@ export const OBJECTS: Group = {
     manager('system-df', 'docker system df', 'has "^Local Volumes +$N "'),
     manager('system-df-v', 'docker system df -v', VOLUMES),
     manager('shoal-df', 'shoal df', 'has m1', { peer: 'docker system df' }),
-    page('page-disks', 'get /shoal/disks', 'has Volumes', { peer: 'get /system/df' }),
+    page('page-disks', 'get /shoal/disks', 'has Largest', { peer: 'get /system/df' }),
     local('events', 'docker events --since $SINCE --until $UNTIL -f event=tag', 'lines 1', {
       ...CONSTANT,
       before: 'keep SINCE $(date +%s.%N); docker tag $IMAGE $IMAGE$TURN; keep UNTIL $(date +%s.%N)',
@@ -120,7 +120,8 @@ export const SERVICES: Group = {
     manager('stack-services', 'docker stack services shop', ALL),
     manager('node-ps', 'docker node ps $NODES', ALL, { before: 'keep NODES "$(docker node ls -q)"' }),
     manager('node-inspect', 'docker node inspect self', 'has Hostname', CONSTANT),
-    manager('shoal-status', 'shoal status', 'test -s out', { peer: 'docker service ls' }),
+    // Exit codes below 3 tell of warnings and errors, such as a disk that is nearly full.
+    manager('shoal-status', 'shoal status || (($? < 3))', 'test -s out', { peer: 'docker service ls' }),
     manager('shoal-top', 'shoal top --once', 'has w1', ALONE),
     manager('shoal-route-ls', 'shoal route ls', 'names "web[0-9]+.localhost" $N', ALONE),
     manager('shoal-alert-ls', 'shoal alert ls --json', 'has "[[{]"', { ...ALONE, ...CONSTANT }),

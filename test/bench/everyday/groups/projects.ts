@@ -137,7 +137,7 @@ export const VOLUME: Group = {
     whole() { if ours; then ready; in_app find /data -name '*.dat'; else find copy -name '*.dat'; fi | is $(wc -l) $N; }
     owner() { shoal volume inspect data | grep -m 1 -oP '"Node": "\\K[^"]+'; }
     backups() { if ours; then shoal volume backups -q data; else ls repository/snapshots; fi | wc -l; }`,
-  prepare: `echo password >password
+  prepare: `echo password >password; mkdir repository
     if ours; then
       docker secret create password password
       labels=volume-label=shoal.backup.repository=$PWD/repository,volume-label=shoal.backup.password-secret=password
