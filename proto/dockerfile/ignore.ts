@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
 import { invalid } from '../base/errors.ts';
-import { type PatternPart, patternPartAt, regexOf } from '../image/pattern.ts';
+import { anyExcept, type Element, WildcardPattern } from '../base/wildcards.ts';
+import { elementsOf, type PatternPart, patternPartAt } from '../image/pattern.ts';
 
 /*
  * The patterns of `.dockerignore`, `--exclude` and `--parents`: shell patterns in which `**` matches any number of folders.
@@ -8,7 +9,7 @@ import { type PatternPart, patternPartAt, regexOf } from '../image/pattern.ts';
  */
 
 interface Pattern {
-  readonly regex: RegExp;
+  readonly matcher: WildcardPattern;
   readonly except: boolean;
 }
 
@@ -36,8 +37,8 @@ export class PathPatterns {
    */
   match(path: string, folder: PathMatch | undefined): PathMatch {
     let isMatch = false;
-    const byPattern = this.#patterns.map(({ regex, except }, at) => {
-      const applies = folder?.byPattern[at] === true || (except === isMatch && regex.test(path));
+    const byPattern = this.#patterns.map(({ matcher, except }, at) => {
+      const applies = folder?.byPattern[at] === true || (except === isMatch && matcher.test(path));
       if (applies) isMatch = !except;
       return applies;
     });
@@ -85,29 +86,37 @@ function compiled(written: string): Pattern {
   const pattern = cleaned(written);
   if (pattern === '!') throw invalid('illegal exclusion pattern: "!"');
   const except = pattern.startsWith('!');
-  const source = sourceOf(except ? pattern.slice(1) : pattern);
-  const regex = source === undefined ? undefined : regexOf(source);
-  if (regex) return { regex, except };
+  const elements = elementsOf(except ? pattern.slice(1) : pattern, partAt);
+  if (elements) return { matcher: new WildcardPattern(elements, [ANYTHING, ANY_FOLDERS]), except };
   throw invalid(`syntax error in pattern: ${written}`);
-}
-
-/** Converts a pattern to regular expression source; undefined if the pattern is malformed. */
-function sourceOf(pattern: string): string | undefined {
-  let source = '';
-  for (let at = 0; at < pattern.length;) {
-    const part = pattern.startsWith('**', at) ? anyFolders(pattern, at) : patternPartAt(pattern, at);
-    if (!part) return undefined;
-    source += part.source;
-    at = part.end;
-  }
-  return source;
 }
 
 /** A pattern such as `**.log`, which Docker compares with the end of a path. */
 const SUFFIX = /^\*\*(?!\/)[^*?[\]\\]*$/;
 
-/** Converts `**`: at the end of a pattern and before a plain suffix it matches everything, elsewhere any number of folders. */
-function anyFolders(pattern: string, at: number): PatternPart {
+const ANYTHING = anyExcept();
+
+/** Matches nothing, or any text that ends with a slash. */
+const ANY_FOLDERS: Element = (text, starts) => {
+  const ends: number[] = [];
+  let slash = text.indexOf('/', starts[0]);
+  const addSlashesBefore = (limit: number): void => {
+    for (; slash >= 0 && slash < limit; slash = text.indexOf('/', slash + 1)) ends.push(slash + 1);
+  };
+  for (const start of starts) {
+    addSlashesBefore(start);
+    if (ends.at(-1) !== start) ends.push(start);
+  }
+  addSlashesBefore(text.length);
+  return ends;
+};
+
+/** At the end of a pattern and before a plain suffix, `**` matches everything, elsewhere any number of folders. */
+function partAt(pattern: string, at: number): PatternPart | undefined {
+  if (!pattern.startsWith('**', at)) return patternPartAt(pattern, at);
   const end = at + (pattern[at + 2] === '/' ? 3 : 2);
-  return { source: end === pattern.length || SUFFIX.test(pattern) ? '.*' : '(.*/)?', end };
+  return {
+    element: end === pattern.length || (at === 0 && SUFFIX.test(pattern)) ? ANYTHING : ANY_FOLDERS,
+    end,
+  };
 }

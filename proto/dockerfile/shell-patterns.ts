@@ -1,35 +1,61 @@
+import { anyExcept, type Element, exactly, oneOf, WildcardPattern } from '../base/wildcards.ts';
+
 /*
  * The patterns of the modifiers `#`, `%` and `/` in variable references: `*` and `?` match anything but a line break.
  */
 
+const LINE_FEED = 0x0a;
+const ANY_TEXT = anyExcept('\n');
+const ANY_CHAR = oneOf((code) => code !== LINE_FEED);
+
 /** Removes the shortest (`#`, `%`) or longest (`##`, `%%`) prefix or suffix that matches the pattern. */
 export function withoutMatch(value: string, modifier: string, pattern: string): string {
-  const parts = partsOf(pattern, modifier.length === 2);
-  const withoutPrefix = (text: string): string => text.replace(new RegExp(`^${parts.join('')}`, 'u'), '');
-  if (modifier.startsWith('#')) return withoutPrefix(value);
-  parts.reverse();
-  return reversed(withoutPrefix(reversed(value)));
+  const elements = elementsOf(pattern);
+  const isPrefix = modifier.startsWith('#');
+  const lengths = isPrefix ? compiled(elements).ends(value, [0]) : endsFromBehind(elements, value, [0]);
+  const length = lengths.at(modifier.length === 2 ? -1 : 0) ?? 0;
+  return isPrefix ? value.slice(length) : value.slice(0, value.length - length);
 }
 
 /** Replaces the first match of the pattern, or all of them. Escape characters in the replacement are ordinary text. */
 export function withReplacement(value: string, pattern: string, replacement: string, all: boolean): string {
-  const expression = new RegExp(partsOf(pattern, true).join(''), all ? 'gu' : 'u');
-  let previousEnd = -1;
-  return value.replace(expression, (match: string, start: number) => {
+  const elements = elementsOf(pattern);
+  const forwards = compiled(elements);
+  // One search from behind finds the starts of all matches. A search from each index would take quadratic time.
+  const everywhere = anyExcept()(reversed(value), [0]);
+  const starts = endsFromBehind(elements, value, everywhere).map((distance) => value.length - distance);
+  let [result, previousEnd] = ['', -1];
+  for (const start of starts.reverse()) {
+    if (start < previousEnd) continue;
+    const end = forwards.ends(value, [start]).at(-1) ?? start;
     // As in Go, an empty match directly after another match does not count.
-    const isAdjacent = match === '' && start === previousEnd;
-    previousEnd = start + match.length;
-    return isAdjacent ? '' : replacement;
-  });
+    if (end > previousEnd) result += value.slice(Math.max(previousEnd, 0), start) + replacement;
+    previousEnd = end;
+    if (!all) break;
+  }
+  return result + value.slice(Math.max(previousEnd, 0));
 }
 
-/** Returns a regular expression for each element of a pattern. Throws an Error for an invalid escape. */
-function partsOf(pattern: string, isGreedy: boolean): string[] {
+/** Matches backwards. `starts` and the result are distances from the end of the value. */
+function endsFromBehind(
+  elements: readonly Element[],
+  value: string,
+  starts: readonly number[],
+): readonly number[] {
+  return compiled(elements.toReversed()).ends(reversed(value), starts);
+}
+
+function compiled(elements: readonly Element[]): WildcardPattern {
+  return new WildcardPattern(elements, [ANY_TEXT]);
+}
+
+/** Throws an Error for an invalid escape. */
+function elementsOf(pattern: string): Element[] {
   return (pattern.match(/\\?./gsu) ?? []).map((part) => {
-    if (part === '*') return isGreedy ? '[^\\n]*' : '[^\\n]*?';
-    if (part === '?') return '[^\\n]';
-    if (!part.startsWith('\\')) return RegExp.escape(part);
-    if (/^\\[*?\\}/]$/.test(part)) return part;
+    if (part === '*') return ANY_TEXT;
+    if (part === '?') return ANY_CHAR;
+    if (!part.startsWith('\\')) return exactly(part);
+    if (/^\\[*?\\}/]$/.test(part)) return exactly(part.slice(1));
     throw new Error(`invalid pattern (${pattern}) in substitution: invalid escape '${part}'`);
   });
 }

@@ -1,6 +1,6 @@
+import type { WildcardPattern } from '#proto/base/wildcards.ts';
 import { type Filters, flagFilter, lacksLabels, matchesLabels, parseMoment } from '#proto/http/filters.ts';
-import type { Digest } from '#proto/image/digest.ts';
-import { matchesPattern } from '#proto/image/pattern.ts';
+import { patternOf } from '#proto/image/pattern.ts';
 import { familiarName, familiarRepository, parseReference } from '#proto/image/reference.ts';
 import type { ImageStore } from './image-store.ts';
 import type { ImageName, StoredImage } from './image-table.ts';
@@ -21,10 +21,11 @@ export interface ListedImage {
 export function listImages(store: ImageStore, filters: Filters, all: boolean): ListedImage[] {
   const wanted = labelTest(filters);
   const within = timeTest(store, filters);
+  const patterns = (filters.get('reference') ?? []).map(patternOf);
   const listed: ListedImage[] = [];
   for (const image of store.table.images()) {
     if (image.removed || image.hidden || !wanted(image) || !within(image)) continue;
-    const names = namesListed(store, image.id, filters);
+    const names = store.table.namesOf(image.id).filter(({ name }) => matchesReference(patterns, name));
     if (isListed(store, image, names, filters, all)) listed.push({ image, names });
   }
   return listed.sort((a, b) => createdMs(b.image) - createdMs(a.image) || (a.image.id < b.image.id ? -1 : 1));
@@ -45,19 +46,12 @@ function isListed(
   return hasNames || names.length > 0 || all || store.table.children(image.id).length === 0;
 }
 
-function namesListed(store: ImageStore, id: Digest, filters: Filters): ImageName[] {
-  const patterns = filters.get('reference') ?? [];
-  const names = store.table.namesOf(id);
-  if (patterns.length === 0) return names;
-  return names.filter(({ name }) => patterns.some((pattern) => matchesReference(pattern, name)));
-}
-
-/** A pattern may match the name with its tag or without. */
-function matchesReference(pattern: string, full: string): boolean {
+/** A pattern may match the name with its tag or without. A malformed one is undefined, and matches nothing. */
+function matchesReference(patterns: readonly (WildcardPattern | undefined)[], full: string): boolean {
+  if (patterns.length === 0) return true;
   const reference = parseReference(full);
-  return (
-    matchesPattern(pattern, familiarName(reference)) || matchesPattern(pattern, familiarRepository(reference))
-  );
+  const texts = [familiarName(reference), familiarRepository(reference)];
+  return patterns.some((pattern) => texts.some((text) => pattern?.test(text)));
 }
 
 /** Returns a predicate for the filters `label` and `label!`. */

@@ -58,7 +58,7 @@ function undeclared(text: string, { globalArgs, escape: escapeChar }: LintFile):
 
 /** True if each use of the variable in the text provides for its absence, as `${NAME:-a}` and `${NAME:+a}` do. */
 export function alwaysHasDefault(text: string, name: string): boolean {
-  const uses = text.match(new RegExp(`\\$\\{?${name}\\b(:?[-+])?`, 'g'));
+  const uses = text.match(new RegExp(`\\$\\{?${RegExp.escape(name)}\\b(:?[-+])?`, 'g'));
   return uses?.every((use) => /^\$\{.*[-+]$/.test(use)) ?? false;
 }
 

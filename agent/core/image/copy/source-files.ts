@@ -1,6 +1,7 @@
 import { readdirSync, readlinkSync, type Stats } from 'node:fs';
 import { posix } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import type { WildcardPattern } from '#proto/base/wildcards.ts';
 import { plainPath } from '#proto/dockerfile/needed.ts';
 import { hasWildcards, patternOf } from '#proto/image/pattern.ts';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
@@ -79,7 +80,7 @@ function refusePattern(source: string): never {
 function matchesIn(
   folder: string,
   stats: Stats | undefined,
-  [pattern, ...deeper]: readonly RegExp[],
+  [pattern, ...deeper]: readonly WildcardPattern[],
 ): string[] {
   if (pattern === undefined || !stats?.isDirectory()) return [];
   const all = readdirSync(pathOf(folder), 'latin1');

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
+import type { WildcardPattern } from '#proto/base/wildcards.ts';
 import { type PathMatch, PathPatterns } from '#proto/dockerfile/ignore.ts';
 import { patternOf } from '#proto/image/pattern.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
@@ -27,7 +28,7 @@ export interface ContextEntry {
 }
 
 /** A path that a step names, with one pattern for each level. */
-type Source = readonly RegExp[];
+type Source = readonly (WildcardPattern | undefined)[];
 
 const EVERYTHING: readonly Source[] = [[]];
 
@@ -89,7 +90,7 @@ export function contextEntries({ folder, exclude, paths }: ContextFiles, checkou
 function sourceOf(path: string): Source {
   const parts = path.split('/');
   const end = parts.findIndex((part) => part.includes('**'));
-  return parts.slice(0, end < 0 ? undefined : end).map((part) => patternOf(part) ?? /^/);
+  return parts.slice(0, end < 0 ? undefined : end).map(patternOf);
 }
 
 /** Whether a path is on the way to a source, is the source, or is in it. */

@@ -2,7 +2,7 @@ import test from 'ava';
 import { manifestTypeOf, parseImageConfig, parseIndex, parseManifest } from '#agent/core/image/oci.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { chainIds, isDigest, sha256Of } from '#proto/image/digest.ts';
-import { matchesPattern } from '#proto/image/pattern.ts';
+import { patternOf } from '#proto/image/pattern.ts';
 import {
   choosePlatform,
   formatPlatform,
@@ -160,3 +160,7 @@ test("shell patterns: match like Go's path.Match", async (t) => {
     ),
   );
 });
+
+function matchesPattern(pattern: string, text: string): boolean {
+  return patternOf(pattern)?.test(text) ?? false;
+}
