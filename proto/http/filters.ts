@@ -2,7 +2,7 @@ import { parseDuration } from '../base/duration.ts';
 import { invalid } from '../base/errors.ts';
 import { isJsonObject, maybeParseJson } from '../base/json.ts';
 import { parseBoolean } from '../base/text.ts';
-import { matchingTexts, parseUserPattern } from '../base/user-pattern.ts';
+import { matchingTextsByRe2 } from '../base/user-pattern.ts';
 
 /** The `filters` parameter of a list or prune request: values by key. */
 export type Filters = ReadonlyMap<string, readonly string[]>;
@@ -55,17 +55,8 @@ export function selectByRegExp<T>(
   const patterns = filters.get(key) ?? [];
   if (patterns.length === 0) return items;
   const texts = items.flatMap(textsOf);
-  const found = new Set([...patterns, ...patterns.flatMap((pattern) => matchesOf(pattern, texts))]);
+  const found = new Set([...patterns, ...matchingTextsByRe2(patterns, texts)]);
   return items.filter((item) => textsOf(item).some((text) => found.has(text)));
-}
-
-function matchesOf(pattern: string, texts: readonly string[]): string[] {
-  try {
-    return matchingTexts(parseUserPattern(pattern), texts);
-  } catch (error) {
-    if (error instanceof SyntaxError) return [];
-    throw error;
-  }
 }
 
 /** Whether the labels match all `label` filters (`name` or `name=value`). */

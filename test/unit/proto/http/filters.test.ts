@@ -48,8 +48,16 @@ test('filters: a regular expression matches any part of a text; an invalid one m
   for (const pattern of ['^eb', '(']) t.false(matches(pattern), pattern);
 });
 
-test('filters: a regular expression that backtracks without end is refused', (t) => {
-  t.throws(() => matches('(.*)*x', 'a'.repeat(64)), { code: 'INVALID_ARGUMENT', message: /takes more than/ });
+test('filters: a regular expression that would backtrack without end gets its result', (t) => {
+  for (const pattern of ['(.*)*[xy]', `${'.*a'.repeat(20)}[xy]`]) {
+    t.false(matches(pattern, 'a'.repeat(64)));
+    t.true(matches(pattern, `${'a'.repeat(64)}x`));
+  }
+});
+
+test('filters: a regular expression has the syntax of Go', (t) => {
+  for (const pattern of ['^[[:alpha:]]+-\\pN\\z', 'w(?i)EB']) t.true(matches(pattern), pattern);
+  t.false(matches('web(?=-)'));
 });
 
 test('prune filters: a second time limit is refused', (t) => {
