@@ -64,6 +64,13 @@ function waiting(view: StoreView): Network[] {
     .sort((a, b) => askedFor(a) - askedFor(b) || a.createdAtMs - b.createdAtMs);
 }
 
+/** Returns a network with the subnet that it has, or would get now. It has none if none is free. */
+export function withExpectedSubnet(view: StoreView, network: Network): Network {
+  if (network.ipam !== undefined || !isOverlay(network)) return network;
+  const subnet = chooseSubnet(view, network.spec, takenSubnets(view));
+  return subnet === undefined ? network : { ...network, ipam: ipamOf(network, subnet) };
+}
+
 /** The allocated IPv4 subnet of a network; undefined before allocation. */
 export function allocatedSubnet(network: Network): Subnet | undefined {
   const config = network.ipam?.find(isIpv4);

@@ -5,6 +5,7 @@ import { adviceForFull, balancedNetworksOf, needsVipOn } from '../orchestrator/e
 import { stackOf } from '../orchestrator/stacks.ts';
 import { type StoreView, wholeOf } from '../store/view.ts';
 import { capacityOf } from './address-book.ts';
+import { withExpectedSubnet } from './networks.ts';
 
 /*
  * Finds out beforehand that a network has no room for a service. Its update would stop tasks that cannot be replaced, and a waiting
@@ -28,7 +29,7 @@ export function addressShortages(
     specs.flatMap((spec) => newNetworksOf(view, spec).map((network) => [network.id, { network, spec }])),
   );
   return [...arrivals.values()].flatMap(({ network, spec }) => {
-    const capacity = capacityOf(network);
+    const capacity = capacityOf(withExpectedSubnet(view, network));
     const demand = demandOn(view, network, [
       ...specsAfter(view, specs, removed),
       ...reservedSpecs(view, stackOf({ spec })),

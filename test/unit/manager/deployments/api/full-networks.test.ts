@@ -108,3 +108,14 @@ test('full network: its services can still be updated and scaled', async (t) => 
   const changed = service('web', { ...ON_SMALL, ...replicas(9), container: { Env: ['VERSION=2'] } });
   t.is((await update(lab, changed)).status, 200);
 });
+
+test('new network: a deployment is refused if it overflows the subnet that the network will get', async (t) => {
+  await using lab = await StackLab.open();
+  const Networks = [{ Name: 'shop_default', Driver: 'overlay' }];
+  const parts = { ...replicas(0), task: { Networks: [{ Target: 'shop_default' }] } };
+  const Services = Array.from({ length: 254 }, (_, at) => service(`s${at}`, parts));
+  t.regex(
+    (await lab.problems({ Networks, Services })).join(),
+    /shop_default has no free address.* it has 253, and would need 254/,
+  );
+});
