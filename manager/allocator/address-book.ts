@@ -97,10 +97,13 @@ export class AddressPool {
   readonly #held = new Set<number>();
   /** Free addresses of tasks that have ended. */
   readonly #usedBefore = new Set<number>();
+  #reservations: ReadonlyMap<string, string> | undefined;
   #reservedFor: ReadonlyMap<number | undefined, readonly string[]> | undefined;
   /** The replicas that have taken an address in this plan, and so need their reservations no longer. */
   readonly #served = new Set<string>();
   #newest: Task | undefined;
+  /** The last search found only reserved addresses, so a replica without a reservation need not search again. */
+  #isFull = false;
   /** Where the search for a free address begins: after the last one given out. */
   #next: number;
 
@@ -132,10 +135,12 @@ export class AddressPool {
 
   /** Takes a free address and returns it with its prefix length; undefined if none is free. `replica` may take its own. */
   take(replica?: string): string | undefined {
+    if (this.#isFull && !this.#reservations?.has(replica ?? '')) return undefined;
     this.#sources.fill();
     const free =
       this.#find((address) => !this.#wasUsedBefore(address)) ??
       this.#find((address) => !this.#isReserved(address, replica));
+    this.#isFull = free === undefined;
     if (free === undefined) return undefined;
     if (replica !== undefined) this.#served.add(replica);
     this.#held.add(free);
@@ -160,6 +165,7 @@ export class AddressPool {
 
   /** Frees an address returned by `take`. */
   giveBack(address: string, replica?: string): void {
+    this.#isFull = false;
     if (replica !== undefined) this.#served.delete(replica);
     const value = parseCidrAddress(address);
     if (value !== undefined) this.#held.delete(value);
@@ -179,6 +185,7 @@ export class AddressPool {
   #isReserved(address: number, replica?: string): boolean {
     if (this.#reservedFor === undefined) {
       const all = this.#sources.reservations();
+      this.#reservations = all;
       this.#reservedFor = Map.groupBy(all.keys(), (owner) => parseCidrAddress(all.get(owner) as string));
     }
     const owners = this.#reservedFor.get(address)?.filter((owner) => !this.#served.has(owner)) ?? [];

@@ -74,8 +74,8 @@ function largerBatches(before: StoreView, { services, tasks }: StoreView): Chang
 /** Left out, because a run that becomes due during a forecast is not an effect of the change. */
 const SCHEDULING = [scheduledJobController, backupScheduleController, standbyController];
 
-/** Returns the options of a forecast's passes. Only the deployments of these stacks are carried out. */
-function reconcileOpts(stacks: ReadonlySet<string>): ReconcileOpts {
+/** Returns the options of a pass over that many tasks. Only the deployments of these stacks are carried out. */
+function reconcileOpts(stacks: ReadonlySet<string>, tasks: number): ReconcileOpts {
   const deployments: Controller = {
     ...deploymentController,
     plan: (view, context) => joinPlans([...stacks].map((stack) => planStack(view, stack, context))),
@@ -83,6 +83,8 @@ function reconcileOpts(stacks: ReadonlySet<string>): ReconcileOpts {
   const controllers = CONTROLLERS.filter((controller) => !SCHEDULING.includes(controller));
   return {
     ...RECONCILE_OPTS,
+    // Each pass reads all tasks of its services, so a fixed limit would make a forecast quadratic.
+    changesMax: Math.max(RECONCILE_OPTS.changesMax, Math.floor(tasks / 2)),
     controllers: controllers.map((each) => (each === deploymentController ? deployments : each)),
   };
 }
@@ -159,7 +161,8 @@ class ForecastCluster {
     const scope = this.#work.take(draft, nowMs);
     const appliedVersions = { get: (): number => draft.version };
     const context = { nowMs, scope, appliedVersions, usage: this.#usage, isForecast: true };
-    const result = reconcile(reconcileOpts(this.#stacks), draft, context, (_controller, error) => {
+    const tasks = scope.services.values().reduce((sum, id) => sum + draft.tasks.serviceTaskCount(id), 0);
+    const result = reconcile(reconcileOpts(this.#stacks, tasks), draft, context, (_controller, error) => {
       throw error;
     });
     this.#work.passEnded(draft, scope, result);

@@ -3,6 +3,9 @@ import { humanSize } from '../../base/bytes.ts';
 
 export const INCOMPLETE = 'The forecast ended early: more tasks will change.';
 
+/** A line names at most this many tasks and counts the rest. */
+const TASKS_NAMED_MAX = 3;
+
 type SizeText = (bytes: number, measuredAt: string | undefined) => string;
 
 /** Returns a plan as text, one line for each object, task and volume that changes. */
@@ -29,7 +32,28 @@ function serviceLines({ Name, Action, Tasks, Kept }: ServicePlan): string[] {
   const kept =
     Kept === 0 ? [] : [`  ${Kept} ${Kept === 1 ? 'task stays as it is' : 'tasks stay as they are'}`];
   const action = Action === 'none' ? 'same settings' : Action;
-  return [`service ${Name}: ${action}${inPlace}`, ...Tasks.map(taskLine), ...kept];
+  return [`service ${Name}: ${action}${inPlace}`, ...taskLines(Tasks), ...kept];
+}
+
+/** Returns a line for each task. Tasks that share a reason get one line, at the place of the first. */
+export function taskLines(tasks: readonly TaskPlan[]): string[] {
+  const groups = Map.groupBy(tasks, (task) =>
+    task.Reason === undefined
+      ? task
+      : JSON.stringify([task.Action, task.Reason, task.Stays, namedNodeOf(task)]),
+  );
+  return [...groups.values()].map((group) => taskLine({ ...(group[0] as TaskPlan), Name: namesText(group) }));
+}
+
+/** Returns the node that the line of a task with a reason names. */
+function namedNodeOf({ Action, From, Stays }: TaskPlan): string | undefined {
+  return Stays || Action === 'remove' ? From : undefined;
+}
+
+function namesText(tasks: readonly TaskPlan[]): string {
+  const names = tasks.slice(0, TASKS_NAMED_MAX).map(({ Name }) => Name);
+  const others = tasks.length - names.length;
+  return `${names.join(', ')}${others > 0 ? ` and ${others} more` : ''}`;
 }
 
 export function taskLine({ Name, Action, From, To, Reason, Stays }: TaskPlan): string {

@@ -6,7 +6,7 @@ import { formatDurationOrDays } from '../../base/duration.ts';
 import { withShortDigests } from '../../base/text.ts';
 import { withoutBackupLine } from '../volumes.ts';
 import { inFileWords } from './file-words.ts';
-import { INCOMPLETE, objectLine, taskLine, volumeLine } from './plan-lines.ts';
+import { INCOMPLETE, objectLine, taskLines, volumeLine } from './plan-lines.ts';
 
 /** A line names at most this many nodes and counts the rest. */
 const NODES_NAMED_MAX = 5;
@@ -67,7 +67,7 @@ function serviceLines({ Name, Action, Tasks }: ServicePlan, plan: StackPlanView)
   const { Stack, Fields, Jobs, Interrupted = [] } = plan;
   const changes = (Fields[Name] ?? []).filter(({ Field }) => Field !== IMAGE_LABEL_FIELD);
   const fields = changes.flatMap((change) => inFileWords(change, Stack)).flatMap(fieldLines);
-  const waiting = Tasks.filter(({ Reason }) => Reason !== undefined).map(taskLine);
+  const waiting = taskLines(Tasks.filter(({ Reason }) => Reason !== undefined));
   if (Jobs.includes(Name)) return [`job ${Name}: run`, ...fields, ...waiting];
   const action = Action === 'none' ? 'same settings' : Action;
   const placed = Map.groupBy(
