@@ -12,6 +12,7 @@ import { parseModel, parseOutput } from './parse-output.ts';
 import { servicesOf } from './project.ts';
 import type { LoadOpts } from './project-files.ts';
 import { defaultFilesOf, directoryOf, textOf, withAbsolutePaths } from './project-files.ts';
+import { checkReachedFiles } from './reached-files.ts';
 import { keysNamedByRoutes } from './route-labels.ts';
 import { writtenServices } from './variables/unset.ts';
 
@@ -30,6 +31,7 @@ export class ComposeFiles {
     const input = given.files?.includes('-') ? await buffer(process.stdin) : undefined;
     const files = new ComposeFiles(given, program, input);
     const extra = files.previewFile;
+    checkReachedFiles(files.#opts, input, extra);
     if (extra === undefined) return files;
     const opts = { ...given, files: [...(await files.#files()), extra], projectDirectory: files.directory };
     return new ComposeFiles(opts, program, input);

@@ -1,7 +1,8 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { refused } from '#proto/base/errors.ts';
 import { howToInstall } from '../docker-advice.ts';
+import { readMessages } from './compose-messages.ts';
 
 export interface RunOpts {
   readonly cwd: string;
@@ -25,6 +26,8 @@ export interface ComposeProgram {
 const COMMANDS = [['docker', 'compose'], ['docker-compose']] as const;
 /** Compose may fetch the files of `include` from Git or a registry. */
 const RUN_MAX_MS = 300_000;
+const TRY_ALONE = 'check that "docker compose config" works here';
+const TOO_SLOW = `it did not finish within ${RUN_MAX_MS / 1000} s: ${TRY_ALONE}`;
 
 /**
  * Finds Compose 2 or later on the machine, or else takes the program at `fetched`. Throws FAILED_PRECONDITION, with what to
@@ -53,13 +56,27 @@ async function run(
   const signal = AbortSignal.timeout(RUN_MAX_MS);
   const child = spawn(program, args, { cwd, env, signal, killSignal: 'SIGKILL' });
   const ended = new Promise<string | undefined>((resolve) => {
-    child.on('error', (error) => resolve(error.message));
-    child.on('close', (_code, killedBy) =>
-      resolve(killedBy ? `${program} was ended by ${killedBy}` : undefined),
-    );
+    child.on('error', (error) => resolve(signal.aborted ? TOO_SLOW : error.message));
+    child.on('close', () => resolve(undefined));
   });
   // A program that fails early does not read its input.
   child.stdin.on('error', () => undefined).end(input);
-  const [stdout, stderr, failure] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
-  return { succeeded: child.exitCode === 0, stdout, stderr: failure ?? stderr };
+  const output = Promise.all([text(child.stdout), text(child.stderr)]);
+  const failure = await ended;
+  if (failure !== undefined) {
+    // Compose outlives a killed `docker`, and keeps the pipes open.
+    output.catch(() => undefined);
+    for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
+    return { succeeded: false, stdout: '', stderr: failure };
+  }
+  const [stdout, stderr] = await output;
+  const succeeded = child.exitCode === 0;
+  const isExplained = succeeded || (child.signalCode === null && readMessages(stderr).error !== '');
+  return { succeeded, stdout, stderr: isExplained ? stderr : killedText(program, child) };
+}
+
+/** If its plugin is killed, `docker` only exits with a code. */
+function killedText(program: string, { exitCode, signalCode }: ChildProcess): string {
+  const end = signalCode ? `was ended by ${signalCode}` : `ended with code ${exitCode} and no message`;
+  return `${program} ${end}. Compose may have reached a limit of memory or CPU time: ${TRY_ALONE}`;
 }

@@ -1,11 +1,12 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
-import { parseAllDocuments } from 'yaml';
+import { type Document, parseAllDocuments } from 'yaml';
 import { envEntriesOf } from '#proto/base/env-file.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { decodeText } from '#proto/base/text.ts';
 import type { Preview } from '#proto/types/previews.ts';
+import { checkAliases } from './aliases.ts';
 import { interpolated, type LookUp } from './variables/interpolate.ts';
 
 /* Finds the files and the name of a project by the rules of Compose, without running it. */
@@ -106,7 +107,8 @@ export function identityOf(given: Location & Pick<LoadOpts, 'name'>): Identity |
   return { name, clusters, services, isEncrypted, faults };
 }
 
-function variablesOf(opts: Location): NodeJS.ProcessEnv {
+/** Returns the variables of the shell and of the project's files. */
+export function variablesOf(opts: Location): NodeJS.ProcessEnv {
   const paths = opts.envFiles?.length ? opts.envFiles : [join(directoryOf(opts), '.env')];
   const own: NodeJS.ProcessEnv = {};
   for (const { name, value, quotes } of paths.flatMap((path) => envEntriesOf(textOf(path))))
@@ -116,11 +118,12 @@ function variablesOf(opts: Location): NodeJS.ProcessEnv {
 }
 
 /** Compose empties `$NAME` if it is not set, which `interpolated` does only in braces. */
-function withBraces(text: string): string {
+export function withBraces(text: string): string {
   return text.replace(/\$(?:\$|([a-z_]\w*))/gi, (whole, name?: string) => (name ? `\${${name}}` : whole));
 }
 
-function filesOf(opts: Location, lookUp: LookUp): readonly string[] {
+/** Returns the files that Compose begins with. */
+export function filesOf(opts: Location, lookUp: LookUp): readonly string[] {
   if (opts.files?.length) return opts.files;
   const listed = lookUp('COMPOSE_FILE');
   if (!listed) return defaultFilesOf(directoryOf(opts));
@@ -139,7 +142,9 @@ export function modelsIn(path: string, faults: string[]): Record<string, unknown
   try {
     if (!existsSync(path) || !statSync(path).isFile()) throw invalid('there is no such file');
     const text = decodeText(readFileSync(path));
-    return parseAllDocuments(text, { schema: 'failsafe', merge: true, uniqueKeys: false, logLevel: 'error' })
+    const documents = documentsOf(text);
+    checkAliases('this file', documents);
+    return documents
       .map((document): unknown => {
         // A syntax error can hide the keys that follow it. Compose accepts some text that this parser does not.
         const isHidden = ['name', CLUSTER_KEY].some(
@@ -155,12 +160,20 @@ export function modelsIn(path: string, faults: string[]): Record<string, unknown
   }
 }
 
+export function documentsOf(text: string): Document[] {
+  return parseAllDocuments(text, { schema: 'failsafe', merge: true, uniqueKeys: false, logLevel: 'error' });
+}
+
 /** A file that cannot be read is empty: it is optional, or Compose reports it. */
 export function textOf(path: string): string {
+  return bytesOf(path).toString();
+}
+
+export function bytesOf(path: string): Buffer {
   try {
-    return statSync(path).isFile() ? readFileSync(path, 'utf8') : '';
+    return statSync(path).isFile() ? readFileSync(path) : Buffer.alloc(0);
   } catch {
-    return '';
+    return Buffer.alloc(0);
   }
 }
 

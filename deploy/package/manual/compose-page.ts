@@ -10,6 +10,9 @@ const INTRODUCTION = `<!-- Generated from deploy/cli/compose/keys.ts and deploy/
 [\`shoal deploy\`](../guides/deploy.md) lets Docker Compose read the files: \`docker compose\` or \`docker-compose\`, version 2 or later. So \`.env\`, variables,
 \`include\`, \`extends\`, profiles and override files work as in Compose. This page explains how Shoal runs the result in a cluster.
 
+The YAML aliases of one file may expand to 250,000 values, keys included, and 20 million characters. Shoal refuses a file with more before Compose reads
+it. It cannot check a pipe other than the standard input, or a file that Compose fetches from Git or a registry.
+
 The top-level key \`x-shoal-cluster\` names the cluster of a project, or a list of clusters. Commands are then [refused on any other](../guides/staging.md).
 The top-level key \`x-shoal-shared-secrets\` lists the secrets in which a [preview](../guides/previews.md#secrets) may have a value of production.
 
