@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import test, { type ExecutionContext } from 'ava';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import { LIST_FILTERS, listImages, PRUNE_FILTERS } from '#agent/core/image/list.ts';
@@ -360,6 +361,26 @@ test('prune: removes unused images without a name; named ones only on request', 
     store.table.images().map(({ id }) => id),
     [used.id],
   );
+});
+
+test('prune: removes images together with their parents in one change, and lists each layer once', async (t) => {
+  const store = await openStore(t);
+  const base = await makeImage(store, { files: BASE, name: 'base' });
+  const children = [];
+  for (const name of ['a', 'b']) {
+    const upper = temporaryFolder(t);
+    writeFileSync(join(upper, name), name);
+    children.push(await commit(store, { base, upper, run: {} }));
+  }
+  const change = mock.method(store.table, 'change');
+  const { removals } = await pruneImages(store, filtersOf({ dangling: ['false'] }, PRUNE_FILTERS));
+  t.is(change.mock.callCount(), 1);
+  t.deepEqual(untagged(removals), ['base:latest']);
+  t.deepEqual(
+    deleted(removals),
+    [...children, base].flatMap(({ id, chain }) => [id, chain.at(-1)]),
+  );
+  t.deepEqual([store.table.images(), store.layerStore.all(), store.blobs.all()], [[], [], []]);
 });
 
 test("commit: creates an image from a container's changes and leaves the container's files unchanged", async (t) => {
