@@ -195,6 +195,8 @@ export function changesOf(
 ): FileChange[] {
   const layers = lowers.map(nameOf);
   const changes: FileChange[] = [];
+  // The files in a folder that no layer has need no search. They follow their folder.
+  let newFolder: string | undefined;
   let chars = 0;
   for (const { name, stats } of filesOf(nameOf(upper))) {
     progress(0);
@@ -204,16 +206,15 @@ export function changesOf(
         'RESOURCE_EXHAUSTED',
         `the container has more than ${changes.length} changed files, too many to list: see ${upper}`,
       );
-    changes.push({
-      Path: `/${decodeFileName(name)}`,
-      Kind: isWhiteout(stats) ? 2 : isBelow(layers, name) ? 0 : 1,
-    });
+    const isInNew = newFolder !== undefined && name.startsWith(newFolder);
+    const below = isInNew ? undefined : findInLayers(layers, name);
+    if (!isInNew && below === undefined) newFolder = `${name}/`;
+    changes.push({ Path: `/${decodeFileName(name)}`, Kind: isWhiteout(stats) ? 2 : isFileAt(below) ? 0 : 1 });
   }
   return changes;
 }
 
-function isBelow(layers: readonly string[], name: string): boolean {
-  const path = findInLayers(layers, name);
+function isFileAt(path: string | undefined): boolean {
   const stats = path === undefined ? undefined : lstatIfExists(path);
   return stats !== undefined && !isWhiteout(stats);
 }
