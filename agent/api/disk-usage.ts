@@ -1,5 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
+import { mapLimited } from '#proto/base/limiter.ts';
 import { type ApiRequest, type ApiVersion, boolQuery } from '#proto/http/types.ts';
+import { FILE_CALLS_MAX } from '../core/linux/files/folder.ts';
 import { logBytes } from '../core/logs/reader.ts';
 import { type ListedEngine, listView } from './containers/container-list.ts';
 import type { ImageStoreInfo } from './images/image-facts.ts';
@@ -123,32 +125,25 @@ function containerItems(
   shown: NonNullable<UsageModules['shown']>,
 ): Promise<Item[]> {
   const nowMs = modules.clock.wallMs();
-  return Promise.all(
-    containers.all().map(async (container) => {
-      const { id, imageId } = container.spec;
-      const logs = await logBytes(modules.rootfs.logPath(id));
-      const SizeRw = logs + (await modules.rootfs.changedBytes(id));
-      const SizeRootFs = logs + (await modules.rootfs.totalBytes(id, imageId));
-      const view = shown({ ...listView(container, nowMs), SizeRw, SizeRootFs });
-      return { view, isActive: container.isRunning, bytes: SizeRw };
-    }),
-  );
+  return mapLimited(containers.all(), FILE_CALLS_MAX, async (container) => {
+    const logs = await logBytes(modules.rootfs.logPath(container.id));
+    const sizes = await modules.rootfs.sizes(container.spec);
+    const [SizeRw, SizeRootFs] = [logs + sizes.SizeRw, logs + sizes.SizeRootFs];
+    const view = shown({ ...listView(container, nowMs), SizeRw, SizeRootFs });
+    return { view, isActive: container.isRunning, bytes: SizeRw };
+  });
 }
 
-function volumeItems(
+async function volumeItems(
   { modules: { volumes, volumeDrivers } }: ListedEngine,
   records = volumes.list(),
 ): Promise<Item[]> {
-  return Promise.all(
-    records.map(async (record) => {
-      const UsageData = {
-        RefCount: volumes.users(record.name).length,
-        Size: await volumes.bytes(record.name),
-      };
-      const view = { ...volumeView(volumeDrivers.localInfo(record)), UsageData };
-      return { view, isActive: UsageData.RefCount > 0, bytes: Math.max(UsageData.Size, 0) };
-    }),
-  );
+  const sizes = await volumes.sizes(records);
+  return records.map((record, at) => {
+    const UsageData = { RefCount: volumes.users(record.name).length, Size: sizes[at] as number };
+    const view = { ...volumeView(volumeDrivers.localInfo(record)), UsageData };
+    return { view, isActive: UsageData.RefCount > 0, bytes: Math.max(UsageData.Size, 0) };
+  });
 }
 
 async function cacheItems(images: ImageStoreInfo | undefined): Promise<Item[]> {

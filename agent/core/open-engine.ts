@@ -258,7 +258,7 @@ function openVolumes(
     ...modules
   }: Pick<CoreModules, 'state' | 'containers' | 'events' | 'clock' | 'random' | 'log' | 'helpers'>,
 ): Pick<CoreModules, 'volumes' | 'volumeDrivers'> {
-  const usedBy = (name: string): string[] => volumeUsers(containers, name);
+  const usedBy = (name: string): string[] => containers.usersOf(name);
   const isInPlugin = (name: string): boolean => state.pluginVolumes.get(name) !== undefined;
   const local = new LocalVolumes(
     { folder: join(dataRoot, 'volumes') },
@@ -266,13 +266,6 @@ function openVolumes(
   );
   const drivers = new VolumeDrivers({ pluginFolders }, { ...modules, table: state.pluginVolumes, local });
   return { volumes: local, volumeDrivers: drivers };
-}
-
-function volumeUsers(containers: ContainerSet, volume: string): string[] {
-  return containers
-    .all()
-    .filter(({ spec }) => spec.mounts.some(({ name }) => name === volume))
-    .map(({ id }) => id);
 }
 
 function machineSubnets(): string[] {

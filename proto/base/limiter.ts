@@ -54,3 +54,30 @@ export class Limiter {
     }
   }
 }
+
+/**
+ * Maps items in their order, with at most `max` calls of `work` at a time. After a failure, it begins no further call, and throws
+ * when the others have ended.
+ */
+export async function mapLimited<T, R>(
+  items: readonly T[],
+  max: number,
+  work: (item: T) => Promise<R>,
+): Promise<R[]> {
+  const results: R[] = [];
+  const failures: unknown[] = [];
+  let next = 0;
+  const runLane = async (): Promise<void> => {
+    while (next < items.length && failures.length === 0) {
+      const at = next++;
+      try {
+        results[at] = await work(items[at] as T);
+      } catch (error) {
+        failures.push(error);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(max, items.length) }, runLane));
+  if (failures.length > 0) throw failures[0];
+  return results;
+}

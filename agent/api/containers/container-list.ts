@@ -1,4 +1,5 @@
 import { invalid } from '#proto/base/errors.ts';
+import { mapLimited } from '#proto/base/limiter.ts';
 import {
   type Filters,
   flagFilter,
@@ -12,6 +13,7 @@ import { humanAge } from '#proto/text/age.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { compareTimestamps } from '../../core/containers/record.ts';
+import { FILE_CALLS_MAX } from '../../core/linux/files/folder.ts';
 import { linkNamesById } from '../../core/networks/links.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { manifestView, mountsView, networksView, portList } from './container-views.ts';
@@ -69,7 +71,9 @@ export async function listContainers(
     ...listView(container, nowMs, linkNames.get(container.id)),
     ...newerFields(container, version.minor),
   }));
-  return boolQuery(query, 'size') ? withSizes(engine, shown, views) : views;
+  if (!boolQuery(query, 'size')) return views;
+  const sizes = await mapLimited(shown, FILE_CALLS_MAX, ({ spec }) => engine.modules.rootfs.sizes(spec));
+  return views.map((view, at) => ({ ...view, ...sizes[at] }));
 }
 
 /** Negative if `a` was created before `b`. */
@@ -92,23 +96,6 @@ function newerFields(container: Container, minor: number): Record<string, unknow
 function checkWords(filters: Filters, key: string, known: readonly string[]): void {
   for (const word of filters.get(key) ?? [])
     if (!known.includes(word)) throw invalid(`invalid filter '${key}=${word}'`);
-}
-
-async function withSizes(
-  { modules: { rootfs } }: ListedEngine,
-  containers: readonly Container[],
-  views: readonly Record<string, unknown>[],
-): Promise<Record<string, unknown>[]> {
-  return Promise.all(
-    views.map(async (view, index) => {
-      const { id, imageId } = (containers[index] as Container).spec;
-      return {
-        ...view,
-        SizeRw: await rootfs.changedBytes(id),
-        SizeRootFs: await rootfs.totalBytes(id, imageId),
-      };
-    }),
-  );
 }
 
 /** Returns one item of GET /containers/json. `linkNames`: the container's additional names from links. */

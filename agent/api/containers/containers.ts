@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { mapLimited } from '#proto/base/limiter.ts';
 import { unlessLate } from '#proto/base/wake.ts';
 import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -13,6 +14,7 @@ import type { WaitCondition } from '../../core/engine.ts';
 import { processTable } from '../../core/execs/top.ts';
 import { cgroupOf } from '../../core/execs/usage.ts';
 import type { ContainerConfig } from '../../core/image/container-config.ts';
+import { FILE_CALLS_MAX } from '../../core/linux/files/folder.ts';
 import { removeLink } from '../../core/networks/links.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { checkedBody } from '../body-shape.ts';
@@ -84,13 +86,7 @@ async function inspect(engine: Engine, { ref, query, version }: ApiRequest): Pro
   const container = engine.containers.find(ref);
   const view = inspectView(engine, container, version.minor);
   if (!boolQuery(query, 'size')) return json(view);
-  const { rootfs } = engine.modules;
-  const { id, imageId } = container.spec;
-  return json({
-    ...view,
-    SizeRw: await rootfs.changedBytes(id),
-    SizeRootFs: await rootfs.totalBytes(id, imageId),
-  });
+  return json({ ...view, ...(await engine.modules.rootfs.sizes(container.spec)) });
 }
 
 async function start({ containers }: Engine, { ref }: ApiRequest): Promise<void> {
@@ -210,14 +206,21 @@ async function top(engine: Engine, { ref, query }: ApiRequest): Promise<Reply> {
 
 async function prune({ containers, modules }: Engine, { query }: ApiRequest): Promise<Reply> {
   const isPruned = pruneFilter(query, modules.clock.wallMs());
-  const deleted: string[] = [];
-  let bytes = 0;
-  for (const { id, spec, isRunning } of containers.all()) {
-    if (isRunning || !isPruned(spec.config.Labels, Date.parse(spec.createdAt))) continue;
-    bytes += await modules.rootfs.changedBytes(id);
-    await containers.remove(id);
-    deleted.push(id);
-  }
+  const chosen = containers
+    .all()
+    .filter(({ spec, isRunning }) => !isRunning && isPruned(spec.config.Labels, Date.parse(spec.createdAt)));
+  // Removals at the same time share their disk sync.
+  const sizes = await mapLimited(chosen, FILE_CALLS_MAX, async ({ id }) => {
+    const size = await modules.rootfs.changedBytes(id);
+    return await containers.remove(id).then(() => size, skipChanged);
+  });
+  const deleted = chosen.filter((_, at) => sizes[at] !== undefined).map(({ id }) => id);
+  const bytes = sizes.reduce<number>((sum, size) => sum + (size ?? 0), 0);
   modules.events.emit('container', 'prune', '', { reclaimed: String(bytes) });
   return json({ ContainersDeleted: deleted.length > 0 ? deleted : null, SpaceReclaimed: bytes });
+}
+
+/** Another request may start or remove a container after a prune has chosen it. */
+function skipChanged(error: unknown): undefined {
+  if (!['CONFLICT', 'NOT_FOUND'].includes(codeOf(error))) throw error;
 }

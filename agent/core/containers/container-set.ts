@@ -6,6 +6,8 @@ export class ContainerSet {
   readonly #byId = new Map<string, Container>();
   /** Includes names reserved for containers that are being created. */
   readonly #idByName = new Map<string, string>();
+  /** The volumes of a container never change. */
+  readonly #idsByVolume = new Map<string, Set<string>>();
 
   /** Set when the machine shuts down: no container starts any more. */
   isShuttingDown = false;
@@ -45,11 +47,21 @@ export class ContainerSet {
   add(container: Container): void {
     this.#byId.set(container.id, container);
     this.#idByName.set(container.name, container.id);
+    for (const name of volumesOf(container)) this.#idsByVolume.getOrInsert(name, new Set()).add(container.id);
   }
 
   remove(container: Container): void {
     this.#byId.delete(container.id);
     if (this.#idByName.get(container.name) === container.id) this.#idByName.delete(container.name);
+    for (const name of volumesOf(container)) {
+      const ids = this.#idsByVolume.get(name);
+      if (ids?.delete(container.id) && ids.size === 0) this.#idsByVolume.delete(name);
+    }
+  }
+
+  /** Returns the ids of the containers that mount a volume. */
+  usersOf(volume: string): string[] {
+    return [...(this.#idsByVolume.get(volume) ?? [])];
   }
 
   get(id: string): Container | undefined {
@@ -76,4 +88,8 @@ export class ContainerSet {
     if (matches[0]) return matches[0];
     throw new ShoalError('NOT_FOUND', `No such container: ${prefix}`, { subcode: 'no-container' });
   }
+}
+
+function volumesOf({ spec }: Container): string[] {
+  return spec.mounts.flatMap(({ name }) => name ?? []);
 }

@@ -13,6 +13,10 @@ export function imagesForContainers(store: ImageStore): ImageSource {
     },
     parent: (imageId) => store.table.get(imageId)?.parent,
     layers: (imageId) => store.layers(imageId),
+    bytes: (imageId) => {
+      const image = store.table.get(imageId);
+      return image ? store.sizeOf(image) : 0;
+    },
     unpacked: async (imageId) => {
       const image = store.table.get(imageId);
       if (image) await store.unpacked(image);

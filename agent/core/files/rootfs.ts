@@ -31,12 +31,16 @@ export interface ImageSource {
   parent(imageId: string): string | undefined;
   /** Returns the folders of the unpacked layers, top layer first. */
   layers(imageId: string): readonly string[];
+  /** Returns the size of the files in all layers, as `docker images` shows it. */
+  bytes(imageId: string): number;
   /** Protects an image and its layers from removal until `release`. A restart of the daemon forgets all holds. */
   hold(imageId: string, holder: string): void;
   release(imageId: string, holder: string): void;
   /** Resolves when the image's layers are unpacked. A build can report success before that. */
   unpacked(imageId: string): Promise<void>;
 }
+
+type ContainerSizes = Readonly<Record<'SizeRw' | 'SizeRootFs', number>>;
 
 /** Where a mount appears, and whether it needs a file or a folder there. */
 export interface MountPlace {
@@ -199,10 +203,9 @@ export class RootFilesystems {
     return folderBytes(this.upper(containerId));
   }
 
-  /** Returns the size of all layers, including those shared with other containers. */
-  async totalBytes(containerId: string, imageId: string): Promise<number> {
-    const parts = [this.upper(containerId), ...this.#images.layers(imageId)];
-    const sizes = await Promise.all(parts.map((folder) => folderBytes(folder)));
-    return sizes.reduce((sum, size) => sum + size, 0);
+  /** Returns the size of the writable layer, and of all layers, including those shared with other containers. */
+  async sizes(container: { readonly id: string; readonly imageId: string }): Promise<ContainerSizes> {
+    const SizeRw = await this.changedBytes(container.id);
+    return { SizeRw, SizeRootFs: SizeRw + this.#images.bytes(container.imageId) };
   }
 }

@@ -46,18 +46,18 @@ export class VolumeFolders {
   }
 
   /** Returns the newest mount point in the volume's folder; undefined if there is none. */
-  mountIn(name: string): string | undefined {
+  mountIn(name: string, mounts = readMounts()): string | undefined {
     if (!existsSync(this.of(name))) return undefined;
     const folder = realpathSync(this.of(name));
-    return readMounts().findLast(({ target }) => isWithin(target, folder))?.target;
+    return mounts.findLast(({ target }) => isWithin(target, folder))?.target;
   }
 
   /**
    * Deletes a volume's folder. Calls `commit`, which deletes the record, before it deletes a file. Throws CONFLICT if a
-   * file system is mounted in the folder.
+   * file system is mounted in the folder. `mounts` must have been read since the last `await`.
    */
-  remove(name: string, commit: () => void): Promise<void> {
-    const mounted = this.mountIn(name);
+  remove(name: string, commit: () => void, mounts = readMounts()): Promise<void> {
+    const mounted = this.mountIn(name, mounts);
     if (mounted)
       throw new ShoalError(
         'CONFLICT',

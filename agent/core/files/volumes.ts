@@ -1,15 +1,18 @@
+import { inBatches } from '#proto/base/batches.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { mapLimited } from '#proto/base/limiter.ts';
 import type { Log } from '#proto/base/log.ts';
 import { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { mountsNothing } from '#proto/types/volumes/driver-options.ts';
 import type { AsideFolder } from '#proto/types/volumes/volume.ts';
 import { type MountPoint, timestamp } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
-import { folderBytes } from '../linux/files/folder.ts';
-import { isLocalPath } from '../linux/files/local-paths.ts';
-import { mountOf, readMounts } from '../linux/files/mounts.ts';
+import { FILE_CALLS_MAX, folderBytes } from '../linux/files/folder.ts';
+import { localPathTest } from '../linux/files/local-paths.ts';
+import { type MountEntry, mountOf, readMounts } from '../linux/files/mounts.ts';
 import { randomId } from '../names.ts';
 import type { JsonTable } from '../state.ts';
 import type { FileHelpers } from './helpers/file-helpers.ts';
@@ -42,6 +45,8 @@ const RESTRICTIONS = ['ro', 'nosuid', 'nodev', 'noexec'];
 const ANONYMOUS = 'com.docker.volume.anonymous';
 /** The container of a removed service ends a moment before this node learns that its volume is free. */
 const RELEASE_WAIT = { tries: 30, everyMs: 100 };
+/** Volumes that are removed after one reading of the mounts. Each holds the event loop for one disk sync. */
+const PRUNED_AT_ONCE = 8;
 
 interface Modules {
   readonly table: JsonTable<unknown>;
@@ -199,17 +204,19 @@ export class LocalVolumes {
     await this.#announceRemoval(record);
   }
 
-  async #remove(name: string): Promise<void> {
+  async #remove(name: string, mounts?: MountEntry[]): Promise<void> {
     this.#requireUnused(name);
     this.claims.requireRemovable(name, this.#byName.get(name)?.aside);
-    if (this.#isMounted(name)) {
+    const wasMounted = this.#isMounted(name);
+    if (wasMounted) {
       await this.#unmount(name);
       this.#requireUnused(name);
     }
-    await this.folders.remove(name, () => {
+    const commit = (): void => {
       this.claims.noteRemoval(name);
       this.deleteRecord(name);
-    });
+    };
+    await this.folders.remove(name, commit, wasMounted ? readMounts() : mounts);
   }
 
   /** Waits for the managers, so that a service that is created next does not expect the data. */
@@ -240,29 +247,37 @@ export class LocalVolumes {
   async prune(chosen: (record: VolumeRecord) => boolean): Promise<{ names: string[]; bytes: number }> {
     const removed: VolumeRecord[] = [];
     let bytes = 0;
-    for (const record of this.list()) {
-      if (!this.#isPrunable(record) || !chosen(record)) continue;
-      const size = await this.bytes(record.name);
-      if (!this.#isPrunable(record)) continue;
-      await this.#remove(record.name);
-      bytes += Math.max(size, 0);
-      removed.push(record);
+    const unused = this.list((record) => chosen(record) && this.users(record.name).length === 0);
+    for (const listed of inBatches(unused, PRUNED_AT_ONCE, () => 1)) {
+      const before = readMounts();
+      const batch = listed.filter((record) => this.#isPrunable(record, before));
+      const sizes = await this.sizes(batch, before);
+      const mounts = readMounts();
+      await mapLimited([...batch.entries()], batch.length, async ([at, record]) => {
+        if (!this.#isPrunable(record, mounts)) return;
+        removed.push(record);
+        bytes += Math.max(sizes[at] as number, 0);
+        await this.#remove(record.name, mounts);
+      });
+      await yieldToEventLoop();
     }
     await Promise.all(removed.map((record) => this.#announceRemoval(record)));
     this.#modules.events.emit('volume', 'prune', '', { reclaimed: String(bytes) });
     return { names: removed.map(({ name }) => name), bytes };
   }
 
-  #isPrunable({ name, options, aside }: VolumeRecord): boolean {
+  #isPrunable({ name, options, aside }: VolumeRecord, mounts: MountEntry[]): boolean {
     if (aside !== undefined || this.claims.keeps(name)) return false;
     const isUnused = this.#byName.has(name) && this.users(name).length === 0 && !this.#uses.has(name);
-    return isUnused && (options !== null || this.folders.mountIn(name) === undefined);
+    return isUnused && (options !== null || this.folders.mountIn(name, mounts) === undefined);
   }
 
-  /** Returns the size of a volume's files; -1, as in Docker, if they may be on a network file system. */
-  async bytes(name: string): Promise<number> {
-    const path = this.path(name);
-    return this.#byName.get(name)?.options || !isLocalPath(path) ? -1 : await folderBytes(path);
+  /** Returns the size of each volume's files; -1, as in Docker, if they may be on a network file system. */
+  sizes(records: readonly VolumeRecord[], mounts = readMounts()): Promise<number[]> {
+    const isLocal = localPathTest(mounts);
+    return mapLimited(records, FILE_CALLS_MAX, async ({ name, options }) =>
+      options || !isLocal(this.path(name)) ? -1 : await folderBytes(this.path(name)),
+    );
   }
 
   /** Mounts the volumes among these mounts if necessary. The caller must call `release` later, also after a failure. */

@@ -3,10 +3,11 @@ import { join } from 'node:path';
 import type { ImageStoreInfo } from '#agent/api/images/image-facts.ts';
 import type { Container } from '#agent/core/containers/container.ts';
 import { lacksInodes } from '#agent/core/linux/files/disk-space.ts';
-import { folderBytes } from '#agent/core/linux/files/folder.ts';
+import { FILE_CALLS_MAX, folderBytes } from '#agent/core/linux/files/folder.ts';
 import { logBytes } from '#agent/core/logs/reader.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
 import type { DiskItem, DiskPart, DiskUsage } from '#proto/api/node.ts';
+import { mapLimited } from '#proto/base/limiter.ts';
 import type { ApiVersion } from '#proto/http/types.ts';
 
 const LARGEST_MAX = 10;
@@ -67,17 +68,15 @@ function imageItem(image: ReturnType<ImageStoreInfo['usage']>['Images'][number])
   };
 }
 
-/** One container after the other, so that other requests get the threads for files, too. */
 async function containerItems({ containers, modules: { rootfs } }: Engine): Promise<DiskItem[]> {
-  const items: DiskItem[] = [];
-  for (const container of containers.all()) {
+  const items = await mapLimited(containers.all(), FILE_CALLS_MAX, async (container): Promise<DiskItem[]> => {
     const shared = { Name: container.name, Command: removalOf(container) };
-    items.push(
+    return [
       { Part: 'Containers', ...shared, Size: await rootfs.changedBytes(container.id) },
       { Part: 'ContainerLogs', ...shared, Size: await logBytes(rootfs.logPath(container.id)) },
-    );
-  }
-  return items;
+    ];
+  });
+  return items.flat();
 }
 
 /** A task that is replaced leaves its container, with its files and its log. */
@@ -91,11 +90,10 @@ function removalOf({ id, isRunning, spec }: Container): string {
 }
 
 async function volumeItems({ modules: { volumes } }: Engine): Promise<DiskItem[]> {
-  const items: DiskItem[] = [];
-  for (const { name } of volumes.list())
-    items.push({
-      ...{ Part: 'Volumes', Name: name, Size: Math.max(0, await volumes.bytes(name)) },
-      ...(volumes.users(name).length === 0 && { Command: `docker volume rm ${name}` }),
-    });
-  return items;
+  const records = volumes.list();
+  const sizes = await volumes.sizes(records);
+  return records.map(({ name }, at) => ({
+    ...{ Part: 'Volumes', Name: name, Size: Math.max(0, sizes[at] as number) },
+    ...(volumes.users(name).length === 0 && { Command: `docker volume rm ${name}` }),
+  }));
 }

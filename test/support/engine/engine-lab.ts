@@ -5,6 +5,7 @@ import {
   mkdirSync,
   mkdtempSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -167,6 +168,7 @@ export class EngineLab implements AsyncDisposable {
         );
       },
       parent: () => undefined,
+      bytes: () => statSync('/bin/busybox').size,
       layers: (image) => [...(this.derived.get(image) ?? []), join(this.folder, 'busybox')],
       hold: (image, holder) => void this.held.set(image, (this.held.get(image) ?? new Set()).add(holder)),
       unpacked: () => Promise.resolve(),

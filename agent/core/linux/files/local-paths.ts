@@ -12,17 +12,25 @@ const LOCAL_TYPES: ReadonlySet<string> = new Set([
  * on the path cannot hang. The check itself accesses only local file systems.
  */
 export function isLocalPath(path: string, mounts: readonly MountEntry[] = readMounts()): boolean {
+  return localPathTest(mounts)(path);
+}
+
+/** Returns `isLocalPath` for many paths. It reads the mounts once, and each folder that the paths share. */
+export function localPathTest(mounts: readonly MountEntry[] = readMounts()): (path: string) => boolean {
   const others = mounts.filter(({ type }) => !LOCAL_TYPES.has(type)).map(({ target }) => target);
-  let isLocal = true;
-  const targetOf = (part: string): string | undefined => {
-    isLocal &&= !others.some((target) => isWithin(`/${part}`, target));
-    return isLocal ? linkTarget(`/${part}`) : undefined;
+  const links = new Map<string, string | undefined>();
+  return (path) => {
+    let isLocal = true;
+    const targetOf = (part: string): string | undefined => {
+      isLocal &&= !others.some((target) => isWithin(`/${part}`, target));
+      return isLocal ? links.getOrInsertComputed(`/${part}`, linkTarget) : undefined;
+    };
+    try {
+      const real = `/${resolveLinks(path, targetOf)}`;
+      return isLocal && !others.some((target) => isWithin(target, real));
+    } catch {
+      // The links form a loop. System calls on the path then fail at once, too.
+      return isLocal;
+    }
   };
-  try {
-    const real = `/${resolveLinks(path, targetOf)}`;
-    return isLocal && !others.some((target) => isWithin(target, real));
-  } catch {
-    // The links form a loop. System calls on the path then fail at once, too.
-    return isLocal;
-  }
 }

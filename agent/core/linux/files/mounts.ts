@@ -48,6 +48,7 @@ function propagationOf(tags: readonly string[]): MountEntry['propagation'] {
 
 /** Decodes the octal escapes in a field of mountinfo or fstab that was read as latin1. */
 export function unescaped(field: string): string {
+  if (!/[\\\x80-\xff]/.test(field)) return field;
   const bytes = field.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
     String.fromCharCode(Number.parseInt(octal, 8)),
   );

@@ -86,7 +86,7 @@ test.serial(
       'content of the image\n',
     );
     t.is(await readFile(join(volumes.path('healthy'), 'from-image'), 'utf8'), 'content of the image\n');
-    t.is(await volumes.bytes('mountable'), -1);
+    t.deepEqual(await volumes.sizes([volumes.find('mountable')]), [-1]);
     await failures;
     for (const name of ['unmountable', 'mountable']) await volumes.remove(name);
     t.deepEqual(

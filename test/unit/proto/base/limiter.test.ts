@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { Limiter } from '#proto/base/limiter.ts';
+import { Limiter, mapLimited } from '#proto/base/limiter.ts';
 
 test('limiter: runs up to the limit in order of arrival, and reuses released slots', async (t) => {
   const limiter = new Limiter(2);
@@ -52,4 +52,19 @@ test('limiter: a raised limit starts waiting tasks, a lowered one delays them', 
   ended[3]?.resolve();
   await Promise.all(works);
   t.deepEqual([entered, limiter.running], [[0, 1, 2, 3], 0]);
+});
+
+test('limited map: keeps the order and the limit, and after a failure waits for running calls and begins none', async (t) => {
+  let [running, most, begun] = [0, 0, 0];
+  const work = async (item: number): Promise<number> => {
+    begun += 1;
+    if (item < 0) throw new Error('negative');
+    most = Math.max(most, ++running);
+    for (let turn = 0; turn < item; turn++) await setImmediate();
+    running -= 1;
+    return item;
+  };
+  t.deepEqual([await mapLimited([5, 1, 2, 1], 2, work), most], [[5, 1, 2, 1], 2]);
+  await t.throwsAsync(mapLimited([3, -1, 1], 2, work), { message: 'negative' });
+  t.deepEqual([running, begun], [0, 6]);
 });

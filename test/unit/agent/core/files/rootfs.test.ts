@@ -12,6 +12,7 @@ test('removing a container releases its image before its files are deleted', asy
   const images: ImageSource = {
     resolve: () => ({ id: 'i1', config: {} }),
     layers: () => [],
+    bytes: () => 0,
     parent: () => undefined,
     unpacked: () => Promise.resolve(),
     hold: (image) => void held.add(image),
