@@ -16,7 +16,7 @@ function patterns(sources: Readonly<Record<string, string>>) {
     .map((parts) => ({ pattern: parts.join(''), sources: parts.map((part) => sources[part]) }));
 }
 
-test('wildcards: a shell pattern matches the same texts as its regular expression', (t) => {
+test('wildcards: a shell pattern matches the same texts as its regular expression', async (t) => {
   const all = patterns({
     a: 'a',
     '/': '/',
@@ -30,19 +30,19 @@ test('wildcards: a shell pattern matches the same texts as its regular expressio
     const expected = new RegExp(`^${sources.join('')}$`, 'su').test(text);
     return patternOf(pattern)?.test(text) === expected;
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 2_000 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 2_000 }));
 });
 
-test('wildcards: ** matches the same paths as its regular expression', (t) => {
+test('wildcards: ** matches the same paths as its regular expression', async (t) => {
   const all = patterns({ a: 'a', 'b/': 'b/', '*a': '[^/]*a', '?': '[^/]', '**/': '(.*/)?' });
   const property = fc.property(all, TEXT, ({ pattern, sources }, text) => {
     const expected = new RegExp(`^${sources.join('')}[^/]$`, 'su').test(text);
     return new PathPatterns([`${pattern}?`]).match(text, undefined).isMatch === expected;
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 2_000 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 2_000 }));
 });
 
-test('wildcards: the modifiers of variables remove and replace what a regular expression would', (t) => {
+test('wildcards: the modifiers of variables remove and replace what a regular expression would', async (t) => {
   const all = patterns({ a: 'a', b: 'b', '😀': '😀', '*': '[^\\n]*', '?': '[^\\n]' });
   const reversed = (text: string): string => [...text].reverse().join('');
   const property = fc.property(all, TEXT, ({ pattern, sources }, text) => {
@@ -68,7 +68,7 @@ test('wildcards: the modifiers of variables remove and replace what a regular ex
       ],
     );
   });
-  fc.assert(property, { numRuns: 1_000 });
+  await fc.assert(property, { numRuns: 1_000 });
 });
 
 test('wildcards: patterns that would backtrack without end get their result', (t) => {
