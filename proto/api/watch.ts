@@ -1,7 +1,7 @@
 import type { NodeStatusView, StatusView } from './observing.ts';
 import { operation } from './operation.ts';
 
-/* The messages of GET /shoal/watch. docs/reference/live-feed.md describes them for other clients. */
+/* The messages of GET /shoal/watch. */
 
 export interface WatchedNode extends NodeStatusView {
   /** From 1. Tasks name their node by it, until the next snapshot. */

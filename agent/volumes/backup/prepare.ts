@@ -64,7 +64,7 @@ export function checkMayBeNew(access: RepositoryAccess, hostname: string): void 
   throw notThere(
     access,
     hostname,
-    `this cluster has written backups to it. ${remedy}; if the repository is lost, create it with "restic init" as docs/reference/backups.md describes`,
+    `this cluster has written backups to it. ${remedy}; if the repository is lost, create it with "restic init" as docs/guides/backups.md describes`,
   );
 }
 

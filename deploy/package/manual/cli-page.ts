@@ -23,7 +23,7 @@ export function cliPage(): string {
     '<!-- Generated from deploy/cli by `npm run gen`. Do not edit. -->',
     '# The `shoal` command\n',
     `${client.description()}\n`,
-    `\`--context\` can come before or after a command. Without \`--context\` or \`--host\`, Shoal uses \`SHOAL_HOST\`, then \`DOCKER_HOST\`, then [your current login](logins.md#how-shoal-chooses-a-cluster). The default is \`${DEFAULT_HOST}\`.`,
+    `\`--context\` can come before or after a command. Without \`--context\` or \`--host\`, Shoal uses \`SHOAL_HOST\`, then \`DOCKER_HOST\`, then [your current login](../guides/access.md#which-cluster-a-command-uses). The default is \`${DEFAULT_HOST}\`.`,
     'The flags of the daemon `shoald` are in [configuration.md](configuration.md).\n',
     ...optionTable(client),
     CONVENTIONS,

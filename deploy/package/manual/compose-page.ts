@@ -13,7 +13,7 @@ const INTRODUCTION = `<!-- Generated from deploy/cli/compose/keys.ts and deploy/
 The YAML aliases of one file may expand to 250,000 values, keys included, and 20 million characters. Shoal refuses a file with more before Compose reads
 it. It cannot check a pipe other than the standard input, or a file that Compose fetches from Git or a registry.
 
-The top-level key \`x-shoal-cluster\` names the cluster of a project, or a list of clusters. Commands are then [refused on any other](../guides/staging.md).
+The top-level key \`x-shoal-cluster\` names the cluster of a project, or a list of clusters. Commands are then [refused on any other](../guides/ci.md#staging-and-production).
 The top-level key \`x-shoal-shared-secrets\` lists the secrets in which a [preview](../guides/previews.md#secrets) may have a value of production.
 
 ## Environment variables
@@ -57,7 +57,7 @@ that directory counts as relative, also as \`\${PWD}/data\`.
 A changed file updates the services that mount it. A config has the mode of its file, without write permission for group and others. The config belongs to
 root if the file is world-readable. Otherwise it keeps the file's owner.
 \`docker config inspect\` shows its content, so declare keys and passwords
-under \`secrets\`. Other files keep their owners and modes, apart from [what differs between laptops](../start/laptops.md). A directory may have ${FOLDER_BYTES_MAX / 1e9} GB and ${FOLDER_ENTRIES_MAX.toLocaleString('en')} entries.
+under \`secrets\`. Other files keep their owners and modes, apart from [what differs between laptops](../guides/deploy.md#permissions-and-line-endings). A directory may have ${FOLDER_BYTES_MAX / 1e9} GB and ${FOLDER_ENTRIES_MAX.toLocaleString('en')} entries.
 If any file has changed, Shoal uploads the whole directory. A new empty subdirectory does not count as a change.
 \`.git\`, sockets, pipes and devices are left out. So are the files of desktops and editors,
 such as \`.DS_Store\`, \`._*\`, \`Thumbs.db\`, \`desktop.ini\` and \`.*.swp\`.
@@ -156,11 +156,11 @@ a loopback address is refused. Services of the same network need no published po
 
 - A replica keeps its host name through crashes, moves and updates. Compose changes it in an update.
 - A failed deployment rolls changed services back, and removes new ones, except those that write to a volume.
-  [Other exceptions](../reference/first-starts.md#failed-deployments) protect data, too.
+  [Other exceptions](../guides/deploy.md#when-shoal-does-not-roll-back) protect data, too.
 - A service's [role](../concepts/lifecycle.md#roles) decides its update order, and whether it is restarted without \`restart\`.
   A service that is done with exit code 0 runs again only when it changes.
-- An unhealthy task is replaced, [after 5 minutes](../reference/first-starts.md#unhealthy-tasks) if it writes to a volume, and never in its
-  [first start](../reference/first-starts.md#first-starts).
+- An unhealthy task is replaced, [after 5 minutes](../guides/updates.md#unhealthy-tasks) if it writes to a volume, and never in its
+  [first start](../guides/migrations.md#first-starts).
 - An image's \`VOLUME\` and an anonymous volume [outlive updates](../guides/updates.md#anonymous-volumes).
 - If another service depends on a service with \`service_completed_successfully\`, the dependency becomes a
   [job](../concepts/services.md#jobs). An existing service keeps its mode if you add or remove such a dependency later.

@@ -6,7 +6,7 @@ const INTRODUCTION = `<!-- Generated from proto/types/settings/table.ts by \`npm
 # Labels
 
 Settings that Docker's client has no option for are labels that start with \`shoal.\`. Set them with \`--label\`, \`--label-add\`, or \`deploy.labels\` in a
-stack file. [Services](../concepts/services.md), [updates](../guides/updates.md), [networking](../concepts/networking.md) and [operating](../guides/operating.md) describe their effects.
+stack file. [Services](../concepts/services.md), [updates](../guides/updates.md), [networking](../concepts/networking.md) and [operating](../guides/managers.md) describe their effects.
 
 - Durations are written as in Docker: \`90s\`, \`1h30m\`. \`yes\` and \`on\` mean \`true\`, and so does \`1\` where no number is expected; \`no\`, \`off\` and \`0\` mean \`false\`.
 - An invalid value is refused. If an older release has stored an invalid value, Shoal ignores that value.
@@ -16,7 +16,7 @@ stack file. [Services](../concepts/services.md), [updates](../guides/updates.md)
 - On a service or its containers, such a label is refused if it starts with \`shoal.network.\`, \`shoal.placement.\`, \`shoal.update.\`,
   \`shoal.autoscale.\`, \`shoal.http.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
 - \`shoal.http.KEY\` describes one [route](../guides/https.md). Further routes of the service have a name, as in \`shoal.http.admin.host\`, and inherit only \`shoal.http.maintenance\`. Each needs its \`host\`.
-- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](../concepts/nodes.md)), \`shoal.version-of\` on the other versions of a secret or config, \`shoal.revoked\` on those from before a rotation, and \`shoal.replaces\` on a rotated one while it is observed.
+- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](../guides/servers.md#conditions)), \`shoal.version-of\` on the other versions of a secret or config, \`shoal.revoked\` on those from before a rotation, and \`shoal.replaces\` on a rotated one while it is observed.
 `;
 
 /** Returns docs/reference/labels.md: every label that is a setting. */

@@ -38,7 +38,7 @@ export function metricsPage(): string {
     '# Metrics\n',
     "`shoald --metrics-addr HOST:PORT` serves `/metrics` in Prometheus' format, without TLS or authentication. The API has them, too, as",
     '`GET /metrics`: a [token](../guides/access.md) with the role viewer gets the series of its projects, and the totals of the node and the cluster. Every node has',
-    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`, which count from the first scrape on. [Ingress nodes](../guides/https.md) have `shoal_http_*`;\nnodes that [export by OTLP](../guides/prometheus.md#export-by-otlp) have `shoal_export_*`. The other metrics come from managers. Metrics with the label `project` or\n`node` come only from the leader. [Prometheus, Grafana and OpenTelemetry](../guides/prometheus.md) has a configuration, alert rules and a dashboard.\n",
+    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`, which count from the first scrape on. [Ingress nodes](../guides/https.md) have `shoal_http_*`;\nnodes that [export by OTLP](../guides/monitoring.md#export-by-otlp) have `shoal_export_*`. The other metrics come from managers. Metrics with the label `project` or\n`node` come only from the leader. [Prometheus, Grafana and OpenTelemetry](../guides/monitoring.md#prometheus-and-grafana) has a configuration, alert rules and a dashboard.\n",
     "## Shoal's own\n",
     ...tableOf('shoal_'),
     "## With Docker Swarm's names\n",

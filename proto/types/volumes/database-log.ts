@@ -2,7 +2,7 @@ import type { NetworkId, NodeId, ServiceId, TaskId } from '../ids.ts';
 import type { RegistryAuth } from '../specs.ts';
 import type { VolumeStamp } from './stamp.ts';
 
-/* The transaction log of a database, which a follower receives. docs/design/database-log.md has the protocol. */
+/* The transaction log of a database, which a follower receives. docs/design/volumes.md#the-log-of-a-database has the protocol. */
 
 export type DatabaseKind = 'postgres';
 

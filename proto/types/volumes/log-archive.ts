@@ -6,7 +6,7 @@ import type { BaseMount, LogBase } from './database-log.ts';
 import { isSameLine, type Writer } from './lines.ts';
 import type { LogBatch, StoredBackup, StoredBatch } from './stored-backup.ts';
 
-/* A database's log in the backup repository. docs/design/database-log.md has the rules. All lists are sorted by time. */
+/* A database's log in the backup repository. docs/design/volumes.md#the-log-of-a-database has the rules. All lists are sorted by time. */
 
 /** Each second of this period can be restored. */
 export const LOG_KEPT_MS = 7 * DAY_MS;

@@ -20,7 +20,7 @@ interface StartingTask {
   readonly serviceId: ServiceId;
 }
 
-/** The databases whose data this node has, as the sources of their logs. docs/design/database-log.md has the protocol. */
+/** The databases whose data this node has, as the sources of their logs. docs/design/volumes.md#the-log-of-a-database has the protocol. */
 export class LogSources implements AsyncDisposable {
   readonly #modules: LogSourcesModules;
   readonly #keepers = new Map<string, SourceKeeper>();

@@ -3,7 +3,7 @@ export interface LoginStep {
   readonly command: readonly string[];
 }
 
-/** Returns how the user of the console gets a login for the command line. docs/reference/audit-records.md lists the prefixes of names. */
+/** Returns how the user of the console gets a login for the command line. docs/guides/audit.md lists the prefixes of names. */
 export function loginStep(user: string, host: string): LoginStep {
   const text = 'From your own machine. On a manager, you need no login.';
   const login = ['shoal', 'login', host];

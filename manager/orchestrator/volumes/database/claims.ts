@@ -15,7 +15,7 @@ import { hasLiveData } from '../operations/begin.ts';
 import { dataLossOf } from '../operations/nodes.ts';
 import { standbyChainOf } from './coverage.ts';
 
-/* Decides when commits wait for the follower. docs/design/database-log.md has the rules. */
+/* Decides when commits wait for the follower. docs/design/volumes.md#the-log-of-a-database has the rules. */
 
 export type Logged = Volume & { readonly log: DatabaseLog };
 
