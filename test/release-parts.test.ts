@@ -5,7 +5,6 @@ import test from 'ava';
 import { GENERATORS, searchesOf } from './explore/generators.ts';
 import { readFiles } from './run/files.ts';
 import { isInNpmTest } from './run/jobs.ts';
-import { pageReaders } from './run/reach.ts';
 import { filesOf, filesWithoutPart } from './run/release-jobs.ts';
 import { PARTS } from './run/release-parts.ts';
 import { isProse, ReleaseRecord } from './run/release-record.ts';
@@ -85,13 +84,4 @@ test('release record: new code opens all jobs, and new prose only those that rea
   t.deepEqual(outcomesAt('a', 'b'), ['passed', 'open']);
   t.deepEqual(outcomesAt('b', 'a'), ['open', 'open']);
   t.deepEqual(['README.md', 'docs/rules.yml', 'test/data/a.md'].filter(isProse), ['README.md']);
-});
-
-test('page readers: a test reads a page through its modules, but not by a comment', (t) => {
-  const files = [
-    { path: 'test/steps.ts', text: "read('docs/start.md');" },
-    { path: 'test/a.test.ts', text: "import './steps.ts';" },
-    { path: 'test/b.test.ts', text: '/* See `start.md`. */' },
-  ];
-  t.deepEqual([...pageReaders(files)], ['test/steps.ts', 'test/a.test.ts']);
 });

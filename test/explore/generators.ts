@@ -87,7 +87,7 @@ export const GENERATORS: readonly Generator[] = [
 export function searchesOf(generators: readonly Generator[], tests: readonly SourceFile[]): Search[] {
   const searches = generators.flatMap((generator) => {
     const { name, takes, titles = [], env = {} } = generator;
-    const jobs = jobsOf(takes ? tests.filter(takes) : filesOf(generator, tests));
+    const jobs = jobsOf(takes ? tests.filter(takes) : filesOf(generator, tests), tests);
     return jobs.map((job, turn) => ({
       ...job,
       name: `${name}: ${job.name}`,

@@ -1,18 +1,18 @@
 /**
  * `npm run check`: the static checks and the tests of the whole repository, such as tidy. `--static` leaves those to `npm test`.
- * `npm run quick [-- COMMIT]`: the same for the changes since a commit, by default HEAD, and the unit tests that they reach.
+ * `npm run quick [-- COMMIT]`: the same for the changes since a commit, by default HEAD, and the tests that mirror them.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { runChecks } from './checks.ts';
-import { readArguments, refuse } from './command.ts';
+import { FLAG, readArguments, refuse } from './command.ts';
 import { git, REPO, readFiles } from './files.ts';
-import { isRepositoryTest, isUnitTest, jobsOf } from './jobs.ts';
-import { reachedFiles } from './reach.ts';
+import { isRepositoryTest, jobsOf, needsMachine } from './jobs.ts';
+import { mirroredTests } from './mirror.ts';
 import { closingLines } from './report.ts';
 import { runJobs } from './run-job.ts';
 
-const { flags: opts, words } = readArguments('changed', 'static');
+const { flags: opts, words } = readArguments({ changed: FLAG, static: FLAG });
 
 function changedSince(commit: string): string[] {
   try {
@@ -24,13 +24,15 @@ function changedSince(commit: string): string[] {
 }
 
 const changed = opts.changed ? changedSince(words[0] ?? 'HEAD') : [];
-const files = readFiles('*.ts', '*.mjs');
-const units = reachedFiles(files, changed).filter(isUnitTest);
-if (opts.changed)
-  console.log(`Changed files: ${changed.length}. Files of unit tests that they reach: ${units.length}.`);
+const tests = readFiles('*.test.ts');
+const mirrored = opts.static ? [] : mirroredTests(tests, changed).filter((file) => !isRepositoryTest(file));
+const runnable = mirrored.filter((file) => !needsMachine(file));
+if (opts.changed) console.log(`Changed files: ${changed.length}. Test files for them: ${runnable.length}.`);
+for (const { path } of mirrored.filter(needsMachine)) console.log(`Not run, because it needs root: ${path}`);
+const jobs = jobsOf(opts.static ? [] : [...tests.filter(isRepositoryTest), ...runnable], tests);
 const [failedChecks, results] = await Promise.all([
   runChecks(opts.changed ? changed.filter((path) => existsSync(join(REPO, path))) : ['.']),
-  runJobs(jobsOf(opts.static ? [] : [...files.filter(isRepositoryTest), ...units]), { isolates: false }),
+  runJobs(jobs, { isolates: false }),
 ]);
 const failures = failedChecks.map((name) => `FAILED ${name}`);
 const closing = opts.static

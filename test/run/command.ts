@@ -1,18 +1,21 @@
 /* What the commands of this folder share. Each function may end the process, after it has said why. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
+import { type ParseArgsOptionsConfig, parseArgs } from 'node:util';
+import { messageOf } from '#proto/base/errors.ts';
 import { REPO } from './files.ts';
 
-/** Returns which of these flags the command line has, and its other words. */
-export function readArguments<Name extends string>(
-  ...names: readonly Name[]
-): { flags: Record<Name, boolean>; words: string[] } {
-  const given = process.argv.slice(2);
-  const known = names.map((name) => `--${name}`);
-  const unknown = given.find((word) => word.startsWith('-') && !known.includes(word));
-  if (unknown !== undefined) refuse(`unknown option ${unknown}: expected ${known.join(', ')}`);
-  const flags = Object.fromEntries(names.map((name) => [name, given.includes(`--${name}`)]));
-  return { flags: flags as Record<Name, boolean>, words: given.filter((word) => !known.includes(word)) };
+export const FLAG = { type: 'boolean', default: false } as const;
+
+/** Returns the values of these options on the command line, and its other words. */
+export function readArguments<const Options extends ParseArgsOptionsConfig>(options: Options) {
+  try {
+    const { values, positionals } = parseArgs({ options, allowPositionals: true });
+    return { flags: values, words: positionals };
+  } catch (error) {
+    const known = Object.keys(options).map((name) => `--${name}`);
+    return refuse(`${messageOf(error)}\nThe options are ${known.join(', ')}.`);
+  }
 }
 
 export function refuse(message: string): never {

@@ -6,8 +6,7 @@ import { REPO } from './files.ts';
 export interface Duration {
   readonly wallMs: number;
   readonly cpuMs: number;
-  /** `short`: only the job's form in `npm test` has been measured. */
-  readonly source: 'measured' | 'short' | 'assumed';
+  readonly source: 'measured' | 'assumed';
 }
 
 export const ASSUMED: Duration = { wallMs: 180_000, cpuMs: 60_000, source: 'assumed' };
@@ -17,7 +16,16 @@ const HEADING = '# job, seconds, CPU seconds, source. Written by: npm run test:r
 
 /** Returns the latest duration of each job, by its name. */
 export function readDurations(): Map<string, Duration> {
-  const lines = [join(REPO, DURATIONS_TABLE), OWN]
+  return durationsIn(join(REPO, DURATIONS_TABLE), OWN);
+}
+
+/** Returns the durations that are the same on every machine. */
+export function readCommittedDurations(): Map<string, Duration> {
+  return durationsIn(join(REPO, DURATIONS_TABLE));
+}
+
+function durationsIn(...paths: readonly string[]): Map<string, Duration> {
+  const lines = paths
     .filter((path) => existsSync(path))
     .flatMap((path) => readFileSync(path, 'utf8').match(/^\w.*/gm) ?? []);
   return new Map(lines.map(parseLine));

@@ -49,12 +49,10 @@ const BUNDLES = [
     (name) => `test/integration/agent/${name}`,
   ),
   'test/integration/deploy/cli',
-  ...['agent/core', 'agent', 'deploy', 'proto'].map((name) => `test/unit/${name}`),
-  ...['manager/orchestrator', 'manager/consensus', 'manager/store', 'manager'].map(
-    (name) => `test/unit/${name}`,
-  ),
   ...['test/unit', 'test/sim', 'test/conformance', 'manager/raft/test'],
 ];
+/** A directory of test/unit with this many test files, those of its subdirectories included, is a bundle of its own. */
+const UNIT_BUNDLE_FILES_MIN = 20;
 /** The fixture of files that share a process and a cluster. */
 const SHARED_CLUSTER = /^import .*\/shared-cluster\.ts';$/m;
 /**
@@ -65,9 +63,14 @@ const NEEDS_OWN_PROCESS = /^(test\.(serial\.)?(before|after)Each|(const .* = )?a
 /** These modules load all commands of the client, with an `await` at their top level. */
 const LOADS_COMMANDS = /\/(shoal-command|client-command|man-pages)\.ts';$/m;
 
-export function jobsOf(files: readonly SourceFile[]): Job[] {
+/**
+ * Returns the jobs that run `files`. The bundles depend on `allTests`, so that a selection never puts two files into one
+ * process that a whole run keeps apart: their titles may be equal.
+ */
+export function jobsOf(files: readonly SourceFile[], allTests: readonly SourceFile[]): Job[] {
+  const bundles = [...unitBundlesOf(allTests), ...BUNDLES];
   const ordered = files.toSorted((a, b) => TIERS.indexOf(tierOf(a)) - TIERS.indexOf(tierOf(b)));
-  const jobs = [...Map.groupBy(ordered, jobNameOf)].map(([name, members]) => ({
+  const jobs = [...Map.groupBy(ordered, (file) => jobNameOf(file, bundles))].map(([name, members]) => ({
     name,
     files: members,
     load: ORDINARY_LOAD,
@@ -76,9 +79,22 @@ export function jobsOf(files: readonly SourceFile[]): Job[] {
   return jobs.sort((a, b) => Number(b.files.length > 1) - Number(a.files.length > 1));
 }
 
-function jobNameOf({ path, text }: SourceFile): string {
+/** Returns the large directories of test/unit, each before its parents. */
+function unitBundlesOf(tests: readonly SourceFile[]): string[] {
+  const directories = tests.flatMap(({ path }) => unitDirectoriesOf(path));
+  return [...Map.groupBy(directories, (directory) => directory)]
+    .flatMap(([directory, { length }]) => (length >= UNIT_BUNDLE_FILES_MIN ? directory : []))
+    .sort((a, b) => b.length - a.length);
+}
+
+function unitDirectoriesOf(path: string): string[] {
+  const parent = posix.dirname(path);
+  return parent.startsWith('test/unit/') ? [parent, ...unitDirectoriesOf(parent)] : [];
+}
+
+function jobNameOf({ path, text }: SourceFile, bundles: readonly string[]): string {
   if (NEEDS_OWN_PROCESS.test(text) || LOADS_COMMANDS.test(text)) return path;
-  if (!SHARED_CLUSTER.test(text)) return BUNDLES.find((folder) => path.startsWith(`${folder}/`)) ?? path;
+  if (!SHARED_CLUSTER.test(text)) return bundles.find((folder) => path.startsWith(`${folder}/`)) ?? path;
   return text.includes('withSharedManagers(')
     ? 'test/e2e (shared managers)'
     : `${posix.dirname(path)} (shared pair)`;

@@ -5,29 +5,32 @@
 import { existsSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { whyNoContainers } from '#deploy/local/requirements.ts';
-import { readArguments, refuse, setUp } from './command.ts';
+import { FLAG, readArguments, refuse, setUp } from './command.ts';
 import { REPO, readFiles, type SourceFile } from './files.ts';
 import { countTests, isInNpmTest, jobsOf, needsMachine } from './jobs.ts';
 import { linuxFiles } from './reach.ts';
 import { budgetLines, closingLines, type NotRun } from './report.ts';
 import { runJobs } from './run-job.ts';
 
-const { flags: opts, words: paths } = readArguments('verbose', 'budgets', 'units', 'machine');
+const { flags: opts, words: paths } = readArguments({
+  verbose: FLAG,
+  budgets: FLAG,
+  units: FLAG,
+  machine: FLAG,
+});
+const all = readFiles('*.test.ts');
 
 function chosenFiles(): SourceFile[] {
-  const all = readFiles('*.test.ts');
-  const named = paths.length === 0 ? all.filter(isInNpmTest) : paths.flatMap(filesAt(all));
+  const named = paths.length === 0 ? all.filter(isInNpmTest) : paths.flatMap(filesAt);
   return [...new Set(named)].filter((file) => (needsMachine(file) ? !opts.units : !opts.machine));
 }
 
-function filesAt(all: readonly SourceFile[]): (path: string) => SourceFile[] {
-  return (given) => {
-    const wanted = relative(REPO, resolve(given));
-    const found = all.filter(({ path }) => path === wanted || path.startsWith(`${wanted}/`));
-    return found.length > 0
-      ? found
-      : refuse(`no tests in ${given}: expected a file named *.test.ts, or a folder with such files`);
-  };
+function filesAt(given: string): SourceFile[] {
+  const wanted = relative(REPO, resolve(given));
+  const found = all.filter(({ path }) => path === wanted || path.startsWith(`${wanted}/`));
+  return found.length > 0
+    ? found
+    : refuse(`no tests in ${given}: expected a file named *.test.ts, or a folder with such files`);
 }
 
 const BROWSER = '/usr/bin/chromium';
@@ -52,7 +55,7 @@ if (refusal !== undefined)
 if (isolates) setUp('--test');
 const leftOut = isolates ? forMachine.filter(lacksBrowser) : forMachine;
 const runnable = chosen.filter((file) => !leftOut.includes(file));
-const results = await runJobs(jobsOf(runnable), { isolates, verbose: opts.verbose });
+const results = await runJobs(jobsOf(runnable, all), { isolates, verbose: opts.verbose });
 const notRun = leftOut.length === 0 ? undefined : notRunOf(leftOut, refusal ?? NO_BROWSER);
 const budgets = opts.budgets ? budgetLines(results) : [];
 console.log([...budgets, ...closingLines(results, performance.now(), { notRun })].join('\n'));

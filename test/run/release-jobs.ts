@@ -33,7 +33,9 @@ export function releaseJobs(
       env: { SHOAL_TEST_FULL: '1', ...part.env },
     };
   };
-  return longestFirst(PARTS.flatMap((part) => jobsOf(filesOf(part, tests)).map((job) => jobOf(part, job))));
+  return longestFirst(
+    PARTS.flatMap((part) => jobsOf(filesOf(part, tests), tests).map((job) => jobOf(part, job))),
+  );
 }
 
 /** A measurement only raises the weight: a job that mostly waits still needs the CPU in time when it wakes. */

@@ -1,11 +1,18 @@
 /**
- * `npm run test:release [-- [--list] [--again] [--save-durations] [PART…]]`: runs the named parts, or all, in one queue.
+ * `npm run test:release [-- [--list] [--again] [--shard I/N] [--save-durations] [PART…]]`: runs the named parts, or all, in one
+ * queue. `--shard` divides their jobs into N shards of about equal duration, and runs the I-th.
  * Jobs that have passed with these files are left out, unless `--again` is given. `--list` and `--save-durations` run nothing.
  */
 import { availableParallelism } from 'node:os';
 import { whyNoContainers } from '#deploy/local/requirements.ts';
-import { readArguments, refuse, setUp } from './command.ts';
-import { ASSUMED, DURATIONS_TABLE, readDurations, recordDuration, saveDurations } from './durations.ts';
+import { FLAG, readArguments, refuse, setUp } from './command.ts';
+import {
+  DURATIONS_TABLE,
+  readCommittedDurations,
+  readDurations,
+  recordDuration,
+  saveDurations,
+} from './durations.ts';
 import { readFiles } from './files.ts';
 import { prepared } from './prepare.ts';
 import { queueMs } from './queue.ts';
@@ -14,11 +21,20 @@ import { PARTS, type Part } from './release-parts.ts';
 import { currentState, type Outcome, ReleaseRecord } from './release-record.ts';
 import { closingLines, type JobResult } from './report.ts';
 import { CAPACITY, runJobs } from './run-job.ts';
+import { namesInShard, parseShard, SHARDS_MAX, type Shard, shardLine } from './shards.ts';
 
-const { flags, words } = readArguments('list', 'again', 'save-durations', 'verbose');
+const { flags, words } = readArguments({
+  list: FLAG,
+  again: FLAG,
+  shard: { type: 'string' },
+  'save-durations': FLAG,
+  verbose: FLAG,
+});
 const parts = words.length === 0 ? PARTS : words.map(partNamed);
-const all = releaseJobs(readFiles('*.ts'), readDurations());
-const chosen = all.filter(({ part }) => parts.includes(part));
+const shard = flags.shard === undefined ? undefined : shardNamed(flags.shard);
+const modules = readFiles('*.ts');
+const all = releaseJobs(modules, readDurations());
+const chosen = shard ? jobsOfShard(shard) : ofParts(all);
 const state = currentState();
 const record = new ReleaseRecord(state);
 
@@ -29,14 +45,37 @@ function partNamed(name: string): Part {
   );
 }
 
+function shardNamed(text: string): Shard {
+  if (flags['save-durations']) refuse('--save-durations writes the durations of all jobs: remove --shard');
+  return (
+    parseShard(text) ??
+    refuse(
+      `there is no shard ${text}: expected I/N, such as 1/8, with I from 1 to N and N up to ${SHARDS_MAX}`,
+    )
+  );
+}
+
+function ofParts(jobs: readonly ReleaseJob[]): ReleaseJob[] {
+  return jobs.filter(({ part }) => parts.includes(part));
+}
+
+/** With this machine's own measurements, two shards could disagree about a job, and neither would run it. */
+function jobsOfShard(wanted: Shard): ReleaseJob[] {
+  const names = namesInShard(ofParts(releaseJobs(modules, readCommittedDurations())), wanted);
+  return all.filter(({ name }) => names.has(name));
+}
+
 function having(jobs: readonly ReleaseJob[], ...outcomes: readonly Outcome[]): ReleaseJob[] {
   return jobs.filter((job) => outcomes.includes(record.outcomeOf(job)));
 }
 
-function partLine(part: Part): string {
-  const jobs = all.filter((job) => job.part === part);
+function partLines(part: Part): string[] {
+  const jobs = chosen.filter((job) => job.part === part);
+  if (jobs.length === 0) return [];
   const worst = (['failed', 'unsteady', 'open'] as const).find((outcome) => having(jobs, outcome).length > 0);
-  return `  ${part.name.padEnd(16)}${(worst ?? 'passed').padEnd(10)}${having(jobs, 'passed').length} of ${jobs.length} jobs`;
+  return [
+    `  ${part.name.padEnd(16)}${(worst ?? 'passed').padEnd(10)}${having(jobs, 'passed').length} of ${jobs.length} jobs`,
+  ];
 }
 
 function predictionLine(jobs: readonly ReleaseJob[]): string {
@@ -46,16 +85,18 @@ function predictionLine(jobs: readonly ReleaseJob[]): string {
   return `Predicted: ${Math.ceil(wallMs / 60_000)} min, CPU ${Math.ceil(cpuMs / 60_000)} min. Unmeasured: ${unmeasured} of ${jobs.length} jobs.`;
 }
 
-function unmeasuredLines({ name, source }: ReleaseJob): string[] {
-  const counted = source === 'short' ? 'its short form' : `${ASSUMED.wallMs / 1000} s`;
-  return source === 'measured' ? [] : [`Unmeasured, counted as ${counted}: ${name}`];
+function unmeasuredLines({ name, source, wallMs }: ReleaseJob): string[] {
+  return source === 'measured' ? [] : [`Unmeasured, counted as ${wallMs / 1000} s: ${name}`];
 }
 
 function verdictLines(): string[] {
-  const passed = having(all, 'passed').length;
+  const judged = shard ? chosen : all;
+  const passed = having(judged, 'passed').length;
   return [
-    ...having(all, 'unsteady').map(({ name }) => `FAILED before it passed: ${name}`),
-    `The release check has ${passed === all.length ? 'passed' : 'not passed'}: ${passed} of ${all.length} jobs have passed with the code ${state.code}.`,
+    ...having(judged, 'unsteady').map(({ name }) => `FAILED before it passed: ${name}`),
+    shard
+      ? shardLine(shard, { passed, own: chosen.length, all: all.length }, state.code)
+      : `The release check has ${passed === all.length ? 'passed' : 'not passed'}: ${passed} of ${all.length} jobs have passed with the code ${state.code}.`,
   ];
 }
 
@@ -82,7 +123,7 @@ async function check(): Promise<void> {
   });
   const failedChecks = due.length - ready.length;
   const closing = closingLines(results, performance.now(), { failedChecks });
-  console.log([...parts.map(partLine), ...closing, ...verdictLines()].join('\n'));
+  console.log([...parts.flatMap(partLines), ...closing, ...verdictLines()].join('\n'));
   process.exitCode = failedChecks === 0 && having(chosen, 'passed').length === chosen.length ? 0 : 1;
 }
 
@@ -91,5 +132,7 @@ if (flags['save-durations']) {
   console.log(`Wrote ${DURATIONS_TABLE}.`);
 } else if (flags.list) {
   const unmeasured = chosen.flatMap(unmeasuredLines).sort();
-  console.log([...unmeasured, ...parts.map(partLine), predictionLine(chosen), ...verdictLines()].join('\n'));
+  console.log(
+    [...unmeasured, ...parts.flatMap(partLines), predictionLine(chosen), ...verdictLines()].join('\n'),
+  );
 } else await check();

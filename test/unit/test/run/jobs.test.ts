@@ -3,7 +3,7 @@ import { countTests, isInNpmTest, jobsOf } from '../../../run/jobs.ts';
 
 function groupsOf(texts: Readonly<Record<string, string>>): string[][] {
   const files = Object.entries(texts).map(([path, text]) => ({ path, text }));
-  return jobsOf(files).map((job) => job.files.map(({ path }) => path));
+  return jobsOf(files, files).map((job) => job.files.map(({ path }) => path));
 }
 
 test('jobs: unit files of a folder share a process, unless one would affect the others', (t) => {
@@ -14,10 +14,28 @@ test('jobs: unit files of a folder share a process, unless one would affect the 
     'test/unit/agent/net/hook.test.ts': 'test.beforeEach(() => {});',
     'test/unit/agent/net/waits.test.ts': 'const root = await make();',
     'test/unit/agent/net/variable.test.ts': "process.env.TZ = 'UTC';",
-    'test/unit/agent/core/c.test.ts': '',
+    'test/sim/c.test.ts': '',
   });
   t.deepEqual(groups[0], ['test/unit/agent/net/a.test.ts', 'test/unit/agent/net/plan/b.test.ts']);
   t.is(groups.length, 5);
+});
+
+test('jobs: a directory with 20 unit files is a job of its own, also when only some of them run', (t) => {
+  const filesIn = (directory: string, length: number) =>
+    Array.from({ length }, (_, at) => ({ path: `test/unit/${directory}/${at}.test.ts`, text: '' }));
+  const sizes = { 'a/small': 19, 'a/large': 10, 'a/large/plan': 10, 'a/deep': 2, 'a/deep/api': 20, b: 3 };
+  const all = Object.entries(sizes).flatMap(([directory, length]) => filesIn(directory, length));
+  t.deepEqual(Object.fromEntries(jobsOf(all, all).map(({ name, files }) => [name, files.length])), {
+    'test/unit': 3,
+    'test/unit/a': 19,
+    'test/unit/a/deep': 2,
+    'test/unit/a/deep/api': 20,
+    'test/unit/a/large': 20,
+  });
+  t.deepEqual(
+    jobsOf([...filesIn('a/small', 1), ...filesIn('a/large/plan', 1)], all).map(({ name }) => name),
+    ['test/unit/a', 'test/unit/a/large'],
+  );
 });
 
 test('jobs: files that share a cluster share a process, by cluster and folder, and run first', (t) => {
