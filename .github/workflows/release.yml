@@ -1,8 +1,9 @@
-# Drafts a release for a tag. CONTRIBUTING.md has the steps before and after.
+# Runs the release check, and drafts a release for a tag. CONTRIBUTING.md has the steps before and after.
 name: Release
 on:
   push:
     tags: ['v*']
+  workflow_dispatch:
 permissions:
   contents: read
 
@@ -10,8 +11,35 @@ jobs:
   check:
     uses: ./.github/workflows/check.yml
 
+  shard:
+    runs-on: ubuntu-24.04
+    # The tests make the files of a release, which needs Debian. They also create namespaces and cgroups.
+    container:
+      image: node:26-bookworm
+      options: --privileged --cgroupns=host --init
+      # The container's own overlayfs cannot hold the layers of other containers.
+      volumes: [/tmp, /var/tmp, /var/lib/shoal]
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4, 5, 6, 7, 8]
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          # The tests of upgrades check out earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let root use the runner's checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: npm run test:release -- --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+
   draft:
-    needs: check
+    if: github.event_name == 'push'
+    needs: [check, shard]
     runs-on: ubuntu-24.04
     # The archives contain Debian's programs.
     container: node:26-bookworm
@@ -20,7 +48,7 @@ jobs:
       contents: write
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends gh
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check that the tag matches the version in package.json
