@@ -376,12 +376,25 @@ test('loads: the requests of a task are the sum of all ingress nodes whose measu
   t.is(rate(), undefined);
 });
 
-test('loads: a message that cannot be decoded counts as empty', async (t) => {
+test('loads: tasks that cannot be decoded count as none, and the rest of the report is kept', async (t) => {
   const { at, task } = await withTask();
   await using _ = at;
-  const load = { nanoCpus: 1, memoryBytes: 1, tasks: Buffer.from('no message') };
-  at.reports.loads.report(id('n1'), load);
-  t.is(at.reports.loads.of({ id: task, nodeId: id('n1') }), undefined);
+  const { loads } = at.reports;
+  const report = { managerId: id('m1'), process: 1, appliedVersion: 0, nodes: [] };
+  const measured = { taskId: task, nanoCpus: 7e8, memoryBytes: 1e6 };
+  await at.reports.receive(received({ ...report, loads: [[id('n1'), encodeLoads([measured])]] }));
+  t.deepEqual(loads.of({ id: task, nodeId: id('n1') }), measured);
+  const damaged = { nanoCpus: 3e8, memoryBytes: 1, tasks: Buffer.from('no message') };
+  const other = { ...measured, taskId: 'other' as TaskId };
+  const both = [
+    [id('n1'), damaged],
+    [id('n2'), encodeLoads([other])],
+  ] as const;
+  await at.reports.receive(received({ ...report, loads: both }));
+  t.is(loads.of({ id: task, nodeId: id('n1') }), undefined);
+  t.deepEqual(loads.tasksOn(id('n1')), []);
+  t.is(loads.nanoCpusOf(id('n1')), 3e8);
+  t.deepEqual(loads.of({ id: other.taskId, nodeId: id('n2') }), other);
 });
 
 /** Returns the report as the leader receives it from another manager. */

@@ -134,12 +134,23 @@ test('edits: only what the user has changed is applied, also to a newer spec', (
   t.deepEqual(scaling('web', 0).apply(SPEC).Mode, { Replicated: { Replicas: 0 } });
 });
 
-test('edits: shoal accepts the command of each', (t) => {
+test('edits: shoal accepts the command of each, and gets its service and values', (t) => {
   const change = changing('web', formOf(CONTAINER), { image: 'web:2', env: 'A=x y' });
-  const edits = [scaling('web', 3), forcing('web'), rollingBack(SERVICE), change];
+  const commands = [scaling('web', 3), forcing('web'), rollingBack(SERVICE), change].map(({ command }) =>
+    commandOf(commandLine(command)),
+  );
   t.deepEqual(
-    edits.map(({ command }) => commandOf(commandLine(command))?.name()),
-    ['scale', 'update', 'rollback', 'update'],
+    commands.map((command) => [command?.parent?.name(), command?.parent?.args]),
+    [
+      ['service', ['scale', 'web=3']],
+      ['service', ['update', '--force', 'web']],
+      ['service', ['rollback', 'web']],
+      ['service', ['update', '--image', 'web:2', '--env-add', 'A=x y', '--env-rm', 'B', 'web']],
+    ],
+  );
+  t.deepEqual(
+    commands.map((command) => command?.args),
+    [['web=3'], ['web'], ['web'], ['web']],
   );
 });
 
