@@ -137,11 +137,11 @@ test.serial('reading: any selection from any log gives what a full read gives', 
   );
 });
 
-test.serial('reading: the scan of times agrees with the parser on damaged files', (t) => {
+test.serial('reading: the scan of times agrees with the parser on damaged files', async (t) => {
   const record = fc.nat(9).map((ms) => fileOf([out(ms, 'text')]));
   const torn = fc.tuple(record, fc.nat(60)).map(([text, length]) => text.slice(0, length));
   const parts = fc.array(fc.oneof(record, torn, fc.constantFrom('\n', '\0\0', '\r', 'é')));
-  fc.assert(
+  await fc.assert(
     fc.property(parts, (texts) => {
       const bytes = Buffer.from(texts.join(''));
       const times = parseRecords(bytes).map(({ at }) => at.slice(0, -1));
