@@ -125,7 +125,7 @@ export class Measurement {
   }
 }
 
-/** Of two turns, the median would be half that of the first, which also loads code. */
+/** With two turns, the first would be half of the median, and it also loads code. */
 function typical(times: readonly number[]): number {
   return median(times.length === 2 ? times.slice(1) : times);
 }
