@@ -136,6 +136,7 @@ async function orPrinted<T>(what: string, work: Promise<T>, signal: AbortSignal)
   } catch (error) {
     signal.throwIfAborted();
     console.error(`${what} FAILED on ${messageOf(error)}`);
+    process.exitCode = 1;
     return undefined;
   }
 }
