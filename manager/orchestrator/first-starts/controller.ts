@@ -82,13 +82,21 @@ function usesOf(view: StoreView, services: readonly Service[]): Use[] {
     if (!isGuarded(spec)) continue;
     for (const cut of cutStartsOf(view, spec)) at(cut);
     for (const each of view.tasks.lazyByService(id)) {
-      if (isOnNode(each)) for (const place of placesOf(view, each.task)) at(place).tasks.push(each.task);
+      if (isOnNode(each))
+        for (const place of presentPlacesOf(view, each.task)) at(place).tasks.push(each.task);
       const ofNode = each.nodeId && view.nodes.get(each.nodeId)?.firstStarts;
       for (const { name, taskIds, updateIds } of ofNode || [])
         if ((updateIds ?? taskIds).includes(each.task.id)) at({ name, nodeId: each.nodeId });
     }
   }
   return [...uses.values()];
+}
+
+/** A task on a lost node may still count as running. It has the former data, once a volume has new data on another node. */
+function presentPlacesOf(view: StoreView, task: Task): Place[] {
+  return placesOf(view, task).filter(
+    ({ name, nodeId }) => (nodeId ?? view.volumes.get(name)?.data?.nodeId ?? task.nodeId) === task.nodeId,
+  );
 }
 
 function storedAt(view: StoreView, place: Place): FirstStart | undefined {

@@ -183,6 +183,23 @@ test('not cut short: a task that has written to a directory with older files', (
   t.is(sim.finish(), 'succeeded');
 });
 
+for (const [how, state] of Object.entries({ stopped: TaskState.Shutdown, 'given up': TaskState.Orphaned }))
+  test(`not cut short: new data, when the task with the former data on a lost node is ${how}`, async (t) => {
+    const sim = new Stack();
+    sim.deploy([db(1)]);
+    const former = sim.task('db');
+    sim.report(former, { ...former.status, ...FILLED });
+    sim.nodeState(former.nodeId ?? '', 'down');
+    sim.advance(MINUTE_MS);
+    const context = { nowMs: sim.nowMs, usage: await countedUsage(sim.view) };
+    sim.commit(beginReset(sim.view, 'data', {}, context).changes);
+    sim.advance(MINUTE_MS);
+    t.is(stateOf(sim), 'finished');
+    sim.report(former, { ...former.status, ...FILLED, state });
+    sim.advance(MINUTE_MS);
+    t.deepEqual([stateOf(sim), sim.images(), problemsOf(sim)], ['finished', 'db:1', []]);
+  });
+
 test('finished: an open port ends a first start at once', (t) => {
   const sim = importing();
   end(sim, { state: TaskState.Running, hasListened: true });
