@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { REPO } from '../run/files.ts';
 
-const PAGE = 'docs/guides/dumps.md';
+const PAGES = ['docs/guides/backups.md', 'docs/guides/dumps.md'];
 
 export type DumpServer = 'postgres' | 'mariadb' | 'mongo';
 
@@ -25,8 +25,8 @@ export const FORMER_COMMANDS = {
 
 /** Reads a recipe from the manual. The gallery has MongoDB 5, whose shell has another name. */
 export function dumpRecipeOf(server: DumpServer): DumpRecipe {
-  const page = readFileSync(join(REPO, PAGE), 'utf8');
-  const block = page
+  const pages = PAGES.map((page) => readFileSync(join(REPO, page), 'utf8')).join('');
+  const block = pages
     .match(/(?<=^```yaml\n).*?(?=^```)/gms)
     ?.find((text) => text.includes(`image: ${server}:`) && text.includes('restore-command'));
   assert(block, `the manual has a recipe for ${server}`);
