@@ -106,7 +106,7 @@ function report(name: string, bench: Bench, outcome: Outcome, notes: readonly st
 
 try {
   await main();
-  process.exit(0);
+  process.exit();
 } catch (error) {
   console.error(`bench: ${(error as Error).message}`);
   process.exit(1);
