@@ -94,8 +94,9 @@ export class History implements AsyncDisposable {
     return this.operator.sees(async () => {
       if (this.client.servedMs > sinceMs) return true;
       if (!this.project.isPostgres) return false;
-      const { State, Standby } = await this.volume();
-      return State === 'node down' && !Standby?.NoLoss;
+      // The manager may be the node that is away.
+      const volume = await this.volume().catch(() => undefined);
+      return volume?.State === 'node down' && !volume.Standby?.NoLoss;
     });
   }
 
