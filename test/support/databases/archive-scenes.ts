@@ -46,7 +46,9 @@ async function orderAroundBackup(shop: ArchivedShop): Promise<Order[]> {
 
 async function failOver(shop: ArchivedShop): Promise<void> {
   const { cluster } = shop;
-  await waitFor('no commit can be lost', async () => (await shop.shoal('volume ls')).includes('no loss'));
+  const untilNoLoss = (): Promise<unknown> =>
+    waitFor('no commit can be lost', async () => (await shop.shoal('volume ls')).includes('no loss'));
+  await untilNoLoss();
   const [{ Node: lost = '' }, sinceMs] = [await shop.volume(), Date.now()];
   const task = await cluster.docker(lost, 'ps', '-q', '--filter', 'name=shop_db.1');
   const pid = await cluster.docker(lost, 'inspect', '--format', '{{.State.Pid}}', task);
@@ -54,6 +56,9 @@ async function failOver(shop: ArchivedShop): Promise<void> {
   process.kill(Number(pid), 'SIGKILL');
   await waitFor('the standby node takes over', async () => (await shop.volume()).Node !== lost);
   await cluster.start(lost);
+  // The log gets another chain when the returned node has the standby copy, and that chain its own first backup.
+  await untilNoLoss();
+  await waitFor('no other backup runs', () => shop.shoal('volume backup shop_data'));
   await shop.untilRangeAfter(sinceMs);
 }
 
