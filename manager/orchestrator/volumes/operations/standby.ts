@@ -187,11 +187,20 @@ function dueAtMs(view: StoreView, volume: Placed): number {
   const { standby } = volume;
   if (standby === undefined || (!standby.isFenced && wantsFence(view, volume))) return 0;
   if (lacksLastWrites(view, volume) || isDueForLog(volume)) return 0;
-  if (mayWaitLonger(view, volume, standby.nodeId)) return standby.atMs + LOGGED_EVERY_MS;
+  const givenUpMs = givenUpAtMs(view, standby.nodeId);
+  if (mayWaitLonger(view, volume, standby.nodeId)) return Math.min(givenUpMs, standby.atMs + LOGGED_EVERY_MS);
   return Math.min(
+    givenUpMs,
     standby.atMs + everyMs,
     ...migrationTimesOf(view, volume).filter((atMs) => atMs > standby.atMs),
   );
+}
+
+/** Returns when another node takes the copy over, however long its interval is. */
+function givenUpAtMs({ nodes }: StoreView, standbyNodeId: NodeId): number {
+  const status = nodes.get(standbyNodeId)?.status;
+  if (status === undefined) return 0;
+  return status.state === 'down' ? (status.sinceMs ?? 0) + STANDBY_DOWN_MS_MAX : Number.POSITIVE_INFINITY;
 }
 
 /** Whether the copy does not belong to the present chain, or the server's node asks for a new one. */
