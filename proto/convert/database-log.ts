@@ -93,6 +93,12 @@ const copyOfNode = messageConverter<types.DatabaseLog['copies'][number], wire.Lo
   },
 );
 
+const baseMount = messageConverter<types.BaseMount, wire.BaseMount>('mount of a database', {
+  volume: text,
+  target: text,
+  subpath: optional(text),
+});
+
 export const databaseLog = since(
   NEED,
   messageConverter<types.DatabaseLog, wire.DatabaseLog>('log of a database', {
@@ -102,15 +108,10 @@ export const databaseLog = since(
     claim,
     source: optional(logSource),
     copies: list(copyOfNode),
+    lastServer: optional(messageConverter('last server of a log', { image: text, mounts: list(baseMount) })),
     lastBase: optional(messageConverter('last base of a log', { chainId: text, beganAtMs: uint64 })),
   }),
 );
-
-const baseMount = messageConverter<types.BaseMount, wire.BaseMount>('mount of a database', {
-  volume: text,
-  target: text,
-  subpath: optional(text),
-});
 
 export const logBase = since(
   NEED,

@@ -18,6 +18,8 @@ export interface DatabaseLog {
   readonly source?: LogSource;
   /** The last reports of all nodes that have a directory with the log of a chain; sorted by node. */
   readonly copies: readonly (LogCopy & { readonly nodeId: NodeId })[];
+  /** As its last task ran. A failover needs that, also when the service has been removed. */
+  readonly lastServer?: Pick<LogBase, 'image' | 'mounts'>;
   /** The last backup that a chain continues. */
   readonly lastBase?: { readonly chainId: string; readonly beganAtMs: number };
 }
@@ -173,7 +175,7 @@ export interface LogTarget {
   readonly untilMs?: number;
 }
 
-/** What the follower's node knows of the server: of its task, or without one, of its service. */
+/** What the follower's node knows of the server: of its task, or without one, of its service or its last task. */
 export interface LogServer {
   readonly image: { readonly image: string; readonly registryAuth?: RegistryAuth };
   /** Its named volumes. */

@@ -51,6 +51,8 @@ export const anyLogCopy = object<types.LogCopy>(
   { isBroken: flag, error: text, archive, answer },
 );
 
+const baseMount = object<types.BaseMount>({ volume: text, target: text }, { subpath: text });
+
 export const anyDatabaseLog = object<types.DatabaseLog>(
   {
     kind: fc.constant('postgres'),
@@ -61,11 +63,10 @@ export const anyDatabaseLog = object<types.DatabaseLog>(
   {
     chain,
     source: anyLogSource,
+    lastServer: fc.record({ image: text, mounts: shortList(baseMount) }, { noNullPrototype: true }),
     lastBase: fc.record({ chainId: text, beganAtMs: count }, { noNullPrototype: true }),
   },
 );
-
-const baseMount = object<types.BaseMount>({ volume: text, target: text }, { subpath: text });
 
 export const anyLogBase = object<types.LogBase>(
   { kind: fc.constant('postgres'), chainId: text, image: text, dataPath: text, mounts: shortList(baseMount) },

@@ -1,3 +1,4 @@
+import { sameValue } from '#proto/types/same-value.ts';
 import { chainOf, type DatabaseLog } from '#proto/types/volumes/database-log.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { managersRun } from '../../../store/releases.ts';
@@ -10,6 +11,7 @@ import { put, settingsOfVolume } from '../operations/operation.ts';
 import { isOutdated } from '../outdated.ts';
 import { awaitsComparison, continuesOn, followerOf, newChain, serverOf } from './chains.ts';
 import { isReleased, type Logged, left, nextClaimOf } from './claims.ts';
+import { lastServerOf } from './server.ts';
 
 /** Keeps the field `log` of each volume with the label `shoal.volume.database`: its server, its chain and its claim. */
 export const databaseLogController: Controller = {
@@ -66,6 +68,8 @@ function planChain(view: StoreView, volume: Logged & Placed, nowMs: number): Pla
   const { log } = volume;
   const serviceId = serverOf(view, volume) ?? log.serviceId;
   if (serviceId !== log.serviceId) return write(volume, { ...log, serviceId });
+  const lastServer = lastServerOf(view, volume, log);
+  if (lastServer && !sameValue(lastServer, log.lastServer)) return write(volume, { ...log, lastServer });
   const { nodeId, untilMs = Number.POSITIVE_INFINITY } = followerOf(view, volume, nowMs);
   if (continuesOn(volume, nodeId))
     return log.chain

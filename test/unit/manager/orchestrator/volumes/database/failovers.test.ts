@@ -1,4 +1,5 @@
 import test from 'ava';
+import { assignedLogOf } from '#manager/dispatcher/plan/volumes/database-log.ts';
 import { beginFailover } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { waysOnOf } from '#manager/orchestrator/volumes/outdated.ts';
 import { recoveryText, waysOutOf } from '#manager/orchestrator/volumes/recovery.ts';
@@ -142,3 +143,31 @@ test('logged failover: a comparison that the follower cannot answer ends the cha
   cluster.lose(cluster.follower);
   t.not(cluster.log.chain?.id, chain?.id);
 });
+
+test("logged failover: after the removal of the service, the follower's node still learns how to replay", (t) => {
+  const cluster = new LoggedCluster();
+  const serverOf = () => assignedLogOf(cluster.view, cluster.volume('data'), cluster.follower).logServer;
+  const { image, mounts } = serverOf() ?? {};
+  t.like(mounts, [{ volume: 'data' }]);
+  cluster.removeService(cluster.db);
+  cluster.advance(MINUTE_MS);
+  cluster.lose('a');
+  t.is(cluster.view.services.get(cluster.db), undefined);
+  t.deepEqual(serverOf(), { image, mounts });
+});
+
+for (const how of ['down for 5 minutes', 'removed'])
+  test(`standby node ${how}: another node takes over, also with a long interval`, (t) => {
+    const cluster = new LoggedCluster({ ...AUTOMATIC, 'shoal.volume.standby': '1h' });
+    const { follower } = cluster;
+    cluster.lose(follower);
+    cluster.advance(MINUTE_MS);
+    t.is(cluster.volume('data').standby?.nodeId, follower);
+    if (how === 'removed') cluster.commit([{ kind: 'delete', table: 'node', id: follower }]);
+    cluster.advance((how === 'removed' ? 1 : 5) * MINUTE_MS);
+    t.not(cluster.follower, follower);
+    t.like(cluster.volume('data'), {
+      standby: { nodeId: cluster.follower },
+      log: { claim: { state: 'sync' } },
+    });
+  });
