@@ -193,6 +193,9 @@ function chainTests(build: PostgresBuild): void {
       rmSync(join(dirname(db.disk.dataPath(db.name)), 'log-source.json'));
       db.assign(db.row.log && { log: { ...db.row.log, source } });
       await db.restartDaemon();
+      const { question = 0 } = await db.until('the node compares', (report) => 'question' in report);
+      const copies = [{ chainId: 'a', nodeId: OTHER, answer: { question } }];
+      db.assign(db.row.log && { log: { ...db.row.log, copies } });
       await db.startServer();
       t.deepEqual((await db.until('the chain is broken', ({ isBroken }) => isBroken)).setup, source.setup);
       t.is(await db.slots(), '');
