@@ -49,10 +49,9 @@ migrate() {
   until echo "migrate $VERSION" | timeout 20 nc -w 3 db 5000 | grep -q ok; do sleep 1; done
 }
 
-# The application's code. The database notes it if the schema is too old for it. It never exits with 0, which would make it a step.
+# The application's code. The database notes it if the schema is too old for it.
 use() {
   while sleep 1; do echo "use $VERSION" | timeout 5 nc -w 1 db 5000 >/dev/null 2>&1 || :; done
-  exit 1
 }
 
 dump() {

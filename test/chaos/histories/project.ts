@@ -142,6 +142,6 @@ function migrationTo(VERSION: number): object {
   const migrate = { condition: 'service_completed_successfully' };
   return {
     migrate: { ...service, command: 'database migrate', depends_on: ['db'] },
-    web: { ...service, command: 'database use', depends_on: { migrate }, deploy: UPDATE },
+    web: { ...service, command: 'database use', restart: 'always', depends_on: { migrate }, deploy: UPDATE },
   };
 }
