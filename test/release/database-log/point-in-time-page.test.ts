@@ -74,7 +74,9 @@ for (const policy of ['restore', 'wait'])
         process.kill(Number(pid), 'SIGKILL');
         if (policy === 'wait') {
           await waitFor('w1 is down', async () => /w1 +Down/.test(await shop.shoal('node ls')));
-          t.regex(await shop.shoal('volume restore --lost --yes'), /All its archived log is replayed/);
+          // The lease keeper may have reported the task between the two kills.
+          const restored = await waitFor('no task serves', () => shop.shoal('volume restore --lost --yes'));
+          t.regex(restored, /All its archived log is replayed/);
         }
         await waitFor('m1 has the data', async () => (await shop.volume()).Node === 'm1');
         assertOrdersAt(await shop.orderIds(), orders, Date.now());

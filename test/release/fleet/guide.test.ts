@@ -181,7 +181,7 @@ async function openScene(t: ExecutionContext, tools: Tools, rootOf: () => Promis
 
 async function turnOnBackups(t: ExecutionContext, { reader, storage }: Scene): Promise<void> {
   await reader.follow('Turn on backups');
-  t.not(await storage.run('ls ~storage/guestbook/snapshots'), '');
+  t.not(await storage.run('ls ~storage/guestbook/volumes/snapshots'), '');
 }
 
 test.serial(
