@@ -55,10 +55,10 @@ reset() {
   if ours; then shoal stack ls -q | xargs -r -n 1 shoal stack rm -y; fi
   docker service ls -q | xargs -r docker service rm
   await 'is "$(running -a -f label=com.docker.swarm.task.id)" 0'
+  for host in $(hosts); do docker -H "$host" ps -aq | xargs -r docker -H "$host" rm -f; done
   if ours; then await 'shoal volume ls -q | xargs -r shoal volume rm -y'; fi
   for kind in config secret; do docker $kind ls -q | xargs -r docker $kind rm; done
   for host in $(hosts); do
-    docker -H "$host" ps -aq | xargs -r docker -H "$host" rm -f
     docker -H "$host" system prune -af
     docker -H "$host" volume prune -af
   done

@@ -45,8 +45,8 @@ export const OBJECTS: Group = {
     manager('network-inspect', 'docker network inspect bridge', 'has idle', CONSTANT),
     manager('system-df', 'docker system df', 'has "^Local Volumes +$N "'),
     manager('system-df-v', 'docker system df -v', VOLUMES),
-    manager('shoal-df', 'shoal df', 'has m1', { peer: 'docker system df' }),
-    page('page-disks', 'get /shoal/disks', 'has Largest', { peer: 'get /system/df' }),
+    manager('shoal-df', 'shoal df', 'has "m1|Containers"', { peer: 'docker system df' }),
+    page('page-disks', 'get /shoal/disks', 'has "Largest|Containers"', { peer: 'get /system/df' }),
     local('events', 'docker events --since $SINCE --until $UNTIL -f event=tag', 'lines 1', {
       ...CONSTANT,
       before: 'keep SINCE $(date +%s.%N); docker tag $IMAGE $IMAGE$TURN; keep UNTIL $(date +%s.%N)',

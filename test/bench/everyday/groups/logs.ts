@@ -7,6 +7,8 @@ const page = rowsBy(IN_CONSOLE);
 const ALL = 'cmp out $IN/lines';
 const LAST = 'tail -n 100 $IN/lines | cmp - out';
 const ERRORS = 'grep error $IN/lines | cmp - out';
+/** The logs of the service that had this name before are still there. */
+const SHOAL = 'shoal logs -q --since $BEGUN';
 const SWARM = 'docker service logs --raw app';
 
 /** A task has written its log, and is silent since the time LATER. */
@@ -15,7 +17,8 @@ export const LOGS: Group = {
   size: 10_000,
   unit: 'lines',
   input: 'lines',
-  prepare: `start_task 'busybox cat /in/lines'
+  prepare: `keep BEGUN $(date -u +%FT%T.%NZ)
+    start_task 'busybox cat /in/lines'
     await 'is "$(worker logs --tail 1 $TASK)" "$(tail -n 1 $IN/lines)"'
     keep LATER $(date -u +%FT%T.%NZ)`,
   rows: [
@@ -32,7 +35,7 @@ export const LOGS: Group = {
     manager('service-logs', SWARM, ALL),
     manager('service-logs-tail', `${SWARM} --tail 100`, LAST, CONSTANT),
     manager('service-logs-since', `${SWARM} --since $LATER`, 'lines 0', CONSTANT),
-    manager('shoal-logs', 'shoal logs -q app', ALL, { peer: SWARM }),
+    manager('shoal-logs', `${SHOAL} app`, ALL, { peer: SWARM }),
     manager('shoal-logs-tail', 'shoal logs -q -n 100 app', LAST, {
       ...CONSTANT,
       peer: `${SWARM} --tail 100`,
@@ -41,8 +44,8 @@ export const LOGS: Group = {
       ...CONSTANT,
       peer: `${SWARM} --since $LATER`,
     }),
-    manager('shoal-logs-grep', 'shoal logs -q --grep error app', ERRORS, { peer: `${SWARM} | grep error` }),
-    manager('shoal-logs-field', 'shoal logs -q --field level=error app', ERRORS, {
+    manager('shoal-logs-grep', `${SHOAL} --grep error app`, ERRORS, { peer: `${SWARM} | grep error` }),
+    manager('shoal-logs-field', `${SHOAL} --field level=error app`, ERRORS, {
       peer: `${SWARM} | grep error`,
     }),
     page('page-logs', 'get "/shoal/logs?name=app&tail=100"', 'names "[0-9a-f]{32}..?,..?path" 100', {
