@@ -69,7 +69,7 @@ test('marks: tasks and copies wait while the managers wait for other nodes', asy
   const copyCheck = { sinceMs: 0, witnesses: [{ nodeId: OTHER }] };
   const operation = operationOf('backup', 'upload', { stamp: stampOf(1) });
   await lab.assign(volumeOf(dataOf(1, { copyCheck }), { operation }), ['a']);
-  t.regex(lab.statusOf('a')?.error ?? '', /waiting for the other nodes/);
+  t.regex(lab.statusOf('a')?.error ?? '', /waiting for the check that no other node/);
   t.deepEqual([lab.work, lab.reported?.folder?.mark], [[], undefined]);
   await lab.assign(volumeOf(dataOf(1), { operation }), ['a']);
   t.deepEqual([lab.work, lab.statusOf('a')?.state], [['backup upload'], TaskState.Running]);

@@ -159,13 +159,15 @@ test('access log: a reader that follows gets new requests, except those while th
   await using lab = await RequestLab.open(clock);
   const stop = new AbortController();
   t.teardown(() => stop.abort());
-  const first = lab.lines({ follow: true }, AbortSignal.any([stop.signal, timeLimit()])).next();
+  const lines = lab.lines({ follow: true }, AbortSignal.any([stop.signal, timeLimit()]));
+  const first = lines.next();
   lab.requests.update(serving(['web', 'api'], false));
   await send(lab, requestLine({ path: '/off' }));
   lab.requests.update(serving(['web', 'api']));
   await send(lab, requestLine({ path: '/on' }));
   await clock.advance(1_000);
   t.regex(String((await first).value), /"path":"\/on"/);
+  await lines.return(undefined);
 });
 
 test('access log: if it cannot be written, the lost lines are counted, and it continues later', async (t) => {
