@@ -30,7 +30,8 @@ const noop = (): void => undefined;
 const ids = (letter: string) => letter.repeat(64);
 
 function containerOf(id: string, name: string): Container {
-  const spec = { id, name, config: { Image: 'x', Labels: {} }, hostConfig: {} } as unknown as ContainerSpec;
+  const config = { Image: 'x', Labels: {} };
+  const spec = { id, name, config, hostConfig: {}, mounts: [] } as unknown as ContainerSpec;
   return new Container(
     { spec, run: NEW_RUN },
     {
