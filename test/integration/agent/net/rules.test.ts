@@ -187,8 +187,9 @@ test.serial(
     cluster.balance('db', { proxyProtocol: 'v1' });
     await setRules('db', { allowFrom: OFFICE.ip });
     const from = (localAddress: string) => ask(ext, lanAddress(1), PORTS.published, { localAddress });
-    // The task does not expect the header, and responds with an empty 400.
-    t.deepEqual([await from(OFFICE.ip), await from(STRANGER.ip)], ['', REFUSED]);
+    // The task does not expect the header, and closes with an empty 400. A request that arrives later causes a reset.
+    t.regex(await from(OFFICE.ip), /^(ECONNRESET)?$/);
+    t.is(await from(STRANGER.ip), REFUSED);
   },
 );
 
