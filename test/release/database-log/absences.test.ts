@@ -1,12 +1,15 @@
-import { chmodSync, mkdtempDisposableSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { mkdtempDisposableSync, readFileSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import test from 'ava';
 import { runCommand } from '#deploy/local/lan.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
-import { POSTGRES_BIN } from '#test/support/databases/databases.ts';
 import { LoggedPostgres, queryAt, VOLUME } from '#test/support/databases/logged-postgres.ts';
-import { installPostgresImage } from '#test/support/databases/postgres-images.ts';
+import {
+  installPostgresImage,
+  type PostgresImage,
+  unpackPostgresImage,
+} from '#test/support/databases/postgres-images.ts';
 import { RowWriters } from '#test/support/databases/row-writers.ts';
 import { volumeOf } from '#test/support/databases/standby-copies.ts';
 import { eventually, waitFor } from '#test/support/wait-for.ts';
@@ -23,9 +26,12 @@ const ADDITIONS = `SELECT slot_name FROM pg_replication_slots
   UNION ALL SELECT rolname FROM pg_roles WHERE rolname ~ 'shoal'
   UNION ALL SELECT name FROM pg_file_settings WHERE sourcefile ~ 'shoal'
   UNION ALL SELECT setting FROM pg_settings WHERE setting ~ 'shoal'`;
+const AS_POSTGRES_IN =
+  'mkdir -p "$0/dev"; mount --rbind /dev "$0/dev"; exec chroot --userspec=999:999 "$0" "$@"';
 
 const stack = new AsyncDisposableStack();
 let lab: Lab;
+let image: PostgresImage;
 let database: LoggedPostgres;
 let writers: RowWriters;
 
@@ -36,7 +42,8 @@ function dataPathOn(node: string): string {
 test.before(async (t) => {
   t.timeout(10 * MINUTE_MS);
   lab = stack.use(await openLab({ managers: 1, workers: 2, diskSize: '2G' }));
-  database = new LoggedPostgres(lab.cluster, await installPostgresImage(lab.cluster));
+  image = await installPostgresImage(lab.cluster);
+  database = new LoggedPostgres(lab.cluster, image);
   await database.deploy({ ...STANDBY, 'shoal.volume.database': 'postgres' }, SETTINGS);
   writers = stack.use(new RowWriters(database.url, { clients: 2, pauseMs: 100 }));
 });
@@ -122,29 +129,26 @@ test.serial('after a move, the former node follows', async (t) => {
 test.serial("the volume's files start and commit outside Shoal", async (t) => {
   t.timeout(10 * MINUTE_MS);
   const { data } = await database.untilNoLoss();
-  using folder = mkdtempDisposableSync(join(tmpdir(), 'outside-'));
-  const copy = join(folder.path, 'data');
+  using root = mkdtempDisposableSync(join(tmpdir(), 'outside-'));
+  unpackPostgresImage(image, root.path);
   const container = await lab.cluster.docker(data, 'ps', '-q', '-f', 'name=shop_db');
   await lab.cluster.docker(data, 'pause', container);
   const confirmed = writers.commits.length;
-  await runCommand(['cp', '-a', dataPathOn(data), copy]).finally(() =>
+  await runCommand(['cp', '-aT', dataPathOn(data), join(root.path, image.volumePath)]).finally(() =>
     lab.cluster.docker(data, 'unpause', container),
   );
-  rmSync(join(copy, 'postmaster.pid'));
-  chmodSync(folder.path, 0o777);
-  await runCommand(['chown', '-R', 'postgres:', copy]);
+  rmSync(join(root.path, image.dataPath, 'postmaster.pid'));
   const control = (...args: string[]): Promise<string> =>
     runCommand([
-      'setpriv',
-      ...['--reuid=postgres', '--regid=postgres', '--clear-groups', join(POSTGRES_BIN, 'pg_ctl')],
-      ...['-w', '-t', '180', '-D', copy, '-l', join(folder.path, 'log'), ...args],
+      ...['unshare', '--mount', 'sh', '-ec', AS_POSTGRES_IN, root.path, join(image.binPath, 'pg_ctl')],
+      ...['-w', '-t', '180', '-D', image.dataPath, '-l', '/tmp/log', ...args],
     ]);
-  await control('-o', `-h '' -k ${folder.path}`, 'start');
+  await control('-o', "-h '' -k /tmp", 'start');
   await using _server = {
     [Symbol.asyncDispose]: async () => void (await control('-m', 'immediate', 'stop')),
   };
   const [count] = await queryAt(
-    `host=${folder.path} user=postgres`,
+    `host=${root.path}/tmp user=postgres`,
     'INSERT INTO rows (number) VALUES (-1)',
     'SELECT count(*) FROM rows',
   );
@@ -207,8 +211,9 @@ test.serial('removing the label leaves no slot, role, setting or log', async (t)
   await database.deploy(STANDBY, SETTINGS);
   await eventually(t, () => queryAt(database.url, ADDITIONS), []);
   const { Node = '' } = await volumeOf(lab.cluster, VOLUME);
+  const folder = join(dataPathOn(Node), relative(image.volumePath, image.dataPath));
   for (const file of ['postgresql.conf', 'postgresql.auto.conf', 'pg_hba.conf'])
-    t.notRegex(readFileSync(join(dataPathOn(Node), file), 'utf8'), /shoal/i);
+    t.notRegex(readFileSync(join(folder, file), 'utf8'), /shoal/i);
   await waitFor('no follower runs', () =>
     ['w1', 'w2'].every((node) => lab.server(node).processesNamed('pg_receivewal').length === 0),
   );

@@ -27,6 +27,8 @@ export interface PostgresImage {
   readonly volumePath: string;
   /** The image's PGDATA. */
   readonly dataPath: string;
+  /** The directory of the programs. */
+  readonly binPath: string;
   /** For `docker load`. */
   readonly archive: string;
 }
@@ -37,9 +39,11 @@ const PROGRAMS = `postgres initdb psql pgbench pg_ctl pg_isready pg_dump pg_dump
   pg_waldump pg_controldata pg_archivecleanup pg_basebackup pg_amcheck`.split(/\s+/);
 const MODULES = ['plpgsql', 'dict_snowball', 'amcheck', 'libpqwalreceiver', 'pg_stat_statements'];
 const CONDA_MAJOR = 18;
+const DEFAULT_BUILD: PostgresBuild =
+  process.env['SHOAL_TEST_POSTGRES'] === String(CONDA_MAJOR) ? 'conda' : 'debian';
 
 /** Returns the image, which the first call puts into the cache. */
-export async function postgresImage(build: PostgresBuild = 'debian'): Promise<PostgresImage> {
+export async function postgresImage(build = DEFAULT_BUILD): Promise<PostgresImage> {
   const major = build === 'conda' ? CONDA_MAJOR : Number(POSTGRES_BIN.split('/').at(-2));
   const release = build === 'conda' ? '' : statSync(join(POSTGRES_BIN, 'postgres')).mtimeMs;
   const key = hash('sha256', `${readFileSync(import.meta.filename)}${readFileSync(ENTRYPOINT)}${release}`);
@@ -47,6 +51,7 @@ export async function postgresImage(build: PostgresBuild = 'debian'): Promise<Po
     name: `postgres:${major}`,
     volumePath: major >= 18 ? '/var/lib/postgresql' : '/var/lib/postgresql/data',
     dataPath: major >= 18 ? `/var/lib/postgresql/${major}/docker` : '/var/lib/postgresql/data',
+    binPath: `/usr/lib/postgresql/${major}/bin`,
     archive: join(CACHE, `${build}-${key.slice(0, 8)}.tar`),
   };
   if (existsSync(image.archive)) return image;
@@ -74,6 +79,17 @@ export async function installPostgresImage(
   const image = await postgresImage(build);
   for (const { name } of cluster.nodes) await cluster.docker(name, 'load', '-q', '-i', image.archive);
   return image;
+}
+
+/** Writes the image's files into an empty directory. */
+export function unpackPostgresImage({ archive }: PostgresImage, root: string): void {
+  execFileSync('sh', [
+    '-ec',
+    'tar -xOf "$1" layer.tar | tar -x --numeric-owner -C "$2"',
+    'sh',
+    archive,
+    root,
+  ]);
 }
 
 function addDebianPrograms(root: string, major: number): void {
@@ -144,11 +160,11 @@ function addSystem(root: string, { volumePath }: PostgresImage): void {
 }
 
 /** Returns the path of an archive in the format of `docker save`. */
-function pack(work: string, { name, volumePath, dataPath }: PostgresImage, major: number): string {
+function pack(work: string, { name, volumePath, dataPath, binPath }: PostgresImage, major: number): string {
   const tar = (...args: string[]): unknown =>
     execFileSync('tar', ['--numeric-owner', ...args], { cwd: work });
   tar('-cf', 'layer.tar', '-C', 'root', '.');
-  const path = `/usr/local/bin:/usr/bin:/bin:/usr/lib/postgresql/${major}/bin`;
+  const path = `/usr/local/bin:/usr/bin:/bin:${binPath}`;
   const config = {
     architecture: process.arch === 'x64' ? 'amd64' : process.arch,
     os: 'linux',

@@ -8,7 +8,7 @@ import { mountOf } from '../bindings.ts';
 import { type Placed, whyNoRepository } from '../operations/begin.ts';
 import { dataLossOf } from '../operations/nodes.ts';
 import { outcomeOf, settingLabelsOf, settingsOfVolume } from '../operations/operation.ts';
-import { getsStandby, STANDBY_DOWN_MS_MAX } from '../operations/standby.ts';
+import { getsStandby, givenUpAtMs } from '../operations/standby.ts';
 import { isLogDamaged } from './coverage.ts';
 
 /* Decides which service is a volume's database server, where its follower runs, and when a chain ends. */
@@ -40,11 +40,9 @@ export function followerOf(view: StoreView, volume: Placed, nowMs: number): Foll
     const awaitsCopy = getsStandby(view, volume) && !outcomeOf(volume, 'standby')?.failures;
     return awaitsCopy ? { nodeId: chainOf(volume)?.nodeId } : forBackups;
   }
-  const status = view.nodes.get(standby.nodeId)?.status;
-  if (status === undefined) return forBackups;
-  if (status.state !== 'down') return { nodeId: standby.nodeId };
-  const untilMs = (status.sinceMs ?? 0) + STANDBY_DOWN_MS_MAX;
-  return untilMs > nowMs ? { nodeId: standby.nodeId, untilMs } : forBackups;
+  const untilMs = givenUpAtMs(view, standby.nodeId);
+  if (untilMs <= nowMs) return forBackups;
+  return { nodeId: standby.nodeId, ...(Number.isFinite(untilMs) && { untilMs }) };
 }
 
 /** Whether the data's node compares the database with the log, and the follower's node can respond. */

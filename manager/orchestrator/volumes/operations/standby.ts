@@ -46,7 +46,7 @@ const FIRST_RETRY_MS = 5_000;
 /** After so many failures in a row, another node is tried. */
 const FAILURES_MAX = 3;
 /** A node that reboots keeps its copy, because another node would need all files. */
-export const STANDBY_DOWN_MS_MAX = 5 * MINUTE_MS;
+const STANDBY_DOWN_MS_MAX = 5 * MINUTE_MS;
 /** While a database's log has every commit, a copy only shortens the replay. */
 const LOGGED_EVERY_MS = 15 * MINUTE_MS;
 
@@ -196,8 +196,8 @@ function dueAtMs(view: StoreView, volume: Placed): number {
   );
 }
 
-/** Returns when another node takes the copy over, however long its interval is. */
-function givenUpAtMs({ nodes }: StoreView, standbyNodeId: NodeId): number {
+/** Returns when another node takes the copy and the follower over, however long the copy's interval is. */
+export function givenUpAtMs({ nodes }: StoreView, standbyNodeId: NodeId): number {
   const status = nodes.get(standbyNodeId)?.status;
   if (status === undefined) return 0;
   return status.state === 'down' ? (status.sinceMs ?? 0) + STANDBY_DOWN_MS_MAX : Number.POSITIVE_INFINITY;
