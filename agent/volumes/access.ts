@@ -9,7 +9,7 @@ import { hasData, isOutdated } from './plan/next-change.ts';
 const NAMES_SHOWN_MAX = 5;
 
 /**
- * Returns the folder that a step of a move or backup reads. Throws FAILED_PRECONDITION if it does not have the newest data,
+ * Returns the folder that a phase of a move or backup reads. Throws FAILED_PRECONDITION if it does not have the newest data,
  * if another file system is mounted inside it, or if a container writes to it while its tasks should be stopped.
  */
 export async function readableData(

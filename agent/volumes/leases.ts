@@ -9,8 +9,8 @@ import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { ASK_MS_MAX, type AskForLeases, LeaseGrants } from './lease-grants.ts';
 import type { KeeperOrders } from './lease-keeper.ts';
+import type { PhaseRunner } from './phase-runner.ts';
 import { keepsAnything, type LeaseTerms, NO_TERMS, nextTerms } from './plan/lease-terms.ts';
-import type { StepRunner } from './step-runner.ts';
 
 export interface LeasesModules {
   /** `write` has stored the terms on disk when it returns. */
@@ -102,8 +102,8 @@ export class Leases implements AsyncDisposable {
     return this.#grants.leaseOf(this.#terms.held, taskId);
   }
 
-  /** Returns the step `pause` with a check: a standby copy permits a failover only once the tasks have their fences. */
-  confirming(finish: StepRunner): StepRunner {
+  /** Returns the phase `pause` with a check: a standby copy permits a failover only once the tasks have their fences. */
+  confirming(finish: PhaseRunner): PhaseRunner {
     return async (job) => {
       const result = await finish(job);
       if (!job.operation.standby?.isFenced) return result;
@@ -119,8 +119,8 @@ export class Leases implements AsyncDisposable {
     };
   }
 
-  /** Performs the step `outlast-lease`. After a restart of the daemon it waits anew. */
-  readonly waitOut: StepRunner = async ({ volume, operation, signal }) => {
+  /** Performs the phase `outlast-lease`. After a restart of the daemon it waits anew. */
+  readonly waitOut: PhaseRunner = async ({ volume, operation, signal }) => {
     if (!operation.standby?.isFenced) return {};
     this.#requireStored();
     const [{ clock }, holder] = [this.#modules, volume.data?.nodeId];
@@ -139,7 +139,7 @@ export class Leases implements AsyncDisposable {
     this.#cancelTimer?.();
   }
 
-  /** On a full disk the terms hold in memory. Steps that rely on them fail until they are stored. */
+  /** On a full disk the terms hold in memory. Phases that rely on them fail until they are stored. */
   #change(terms: LeaseTerms): void {
     this.#terms = terms;
     this.#isStored = false;

@@ -22,7 +22,7 @@ const MARK_EVERY_MS = MINUTE_MS;
 export class Marker {
   readonly #name: string;
   readonly #modules: MarkerModules;
-  /** A step and a pass may mark at the same time. */
+  /** A phase and a pass may mark at the same time. */
   readonly #mutex = new Mutex();
   /** The ids of the running containers that write. */
   #writers = '';

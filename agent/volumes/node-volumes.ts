@@ -5,8 +5,8 @@ import { unlessLate } from '#proto/base/wake.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import { isWitness } from '#proto/types/volumes/rules.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
 import { readableData } from './access.ts';
 import type { Followers } from './database/follower/followers.ts';
 import type { LogSources } from './database/source/log-sources.ts';
@@ -30,7 +30,7 @@ export interface NodeVolumesModules
 export interface SourceRequest {
   readonly volume: string;
   readonly operationId: number;
-  readonly step: 'copy' | 'finish';
+  readonly phase: 'copy' | 'finish';
   /** The node that the caller's certificate names. */
   readonly peer: NodeId;
 }
@@ -119,7 +119,7 @@ export class NodeVolumes implements AsyncDisposable {
   }
 
   /**
-   * Returns the folder that the target of a move or standby copy may read in this step. Throws FORBIDDEN for any other caller, and
+   * Returns the folder that the target of a move or standby copy may read in this phase. Throws FORBIDDEN for any other caller, and
    * FAILED_PRECONDITION if the folder cannot be copied.
    */
   async source(
@@ -140,7 +140,7 @@ export class NodeVolumes implements AsyncDisposable {
       return { dataPath: disk.stagingPaths(volume.id).stagingPath, volume };
     throw new ShoalError(
       'FORBIDDEN',
-      `volume ${request.volume}: the source knows of no copy to node ${request.peer} in the step ${request.step}: check that it reaches a manager`,
+      `volume ${request.volume}: the source knows of no copy to node ${request.peer} in the step ${request.phase}: check that it reaches a manager`,
     );
   }
 
@@ -167,11 +167,11 @@ export class NodeVolumes implements AsyncDisposable {
     await this.#reporter[Symbol.asyncDispose]();
   }
 
-  #moving({ volume: name, operationId, step, peer }: SourceRequest): AssignedVolume | undefined {
+  #moving({ volume: name, operationId, phase, peer }: SourceRequest): AssignedVolume | undefined {
     const volume = this.#assigned?.volumes.get(name);
     const { operation, data } = volume ?? {};
     const isSending =
-      operation?.kind === 'move' ? STEPS[operation.step].stored === step : operation?.step === 'replicate';
+      operation?.kind === 'move' ? PHASES[operation.step].stored === phase : operation?.step === 'replicate';
     return isSending &&
       operation?.id === operationId &&
       operation.nodeId === peer &&

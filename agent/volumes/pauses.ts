@@ -5,15 +5,15 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { VolumeDisk } from './disk.ts';
 import type { NodeVolumes } from './node-volumes.ts';
-import { PauseOverrunError, type StepJob, type StepRunner } from './step-runner.ts';
+import { PauseOverrunError, type PhaseJob, type PhaseRunner } from './phase-runner.ts';
 
 /** The passes that make a staging folder show one moment of the data. */
 export interface PausedPasses {
   /** Copies while the tasks run. */
-  catchUp(job: StepJob): Promise<{ readonly isUnchanged?: boolean }>;
+  catchUp(job: PhaseJob): Promise<{ readonly isUnchanged?: boolean }>;
   /** Gets ready, awaits `untilStart`, and copies what has changed since `catchUp`. */
-  copyRest(job: StepJob, untilStart: () => Promise<void>): Promise<unknown>;
-  sync(job: StepJob): Promise<void>;
+  copyRest(job: PhaseJob, untilStart: () => Promise<void>): Promise<unknown>;
+  sync(job: PhaseJob): Promise<void>;
 }
 
 /** Containers whose processes are suspended until this is disposed of. */
@@ -31,10 +31,10 @@ export interface PausesModules {
   readonly clock: Pick<Clock, 'monotonicMs' | 'timer'>;
 }
 
-type Result = Awaited<ReturnType<StepRunner>>;
+type Result = Awaited<ReturnType<PhaseRunner>>;
 
 interface Meeting {
-  readonly jobs: Map<string, StepJob>;
+  readonly jobs: Map<string, PhaseJob>;
   result?: Promise<Result>;
 }
 
@@ -48,19 +48,19 @@ const ATTEMPTS_MAX = 3;
 const CHECK_EVERY_MS = 1_000;
 
 /**
- * Performs the step `pause`: freezes all containers that write to the volumes of `pausesWith`, and copies the rest
+ * Performs the phase `pause`: freezes all containers that write to the volumes of `pausesWith`, and copies the rest
  * to their staging folders. The network is no part of the pause, and without a change there is none.
  */
 export class Pauses {
   readonly #modules: PausesModules;
-  /** The steps that wait for the others of their pause. */
+  /** The phases that wait for the others of their pause. */
   readonly #meetings = new Map<string, Meeting>();
 
   constructor(modules: PausesModules) {
     this.#modules = modules;
   }
 
-  readonly finish: StepRunner = async (job) => {
+  readonly finish: PhaseRunner = async (job) => {
     const { id, pausesWith = [] } = job.operation;
     const key = `${id} ${pausesWith}`;
     const meeting: Meeting = this.#meetings.getOrInsertComputed(key, () => ({ jobs: new Map() }));
@@ -85,7 +85,7 @@ export class Pauses {
   };
 
   /** A volume whose operation has ended is not awaited. */
-  #haveAllCome({ operation }: StepJob, { jobs }: Meeting): boolean {
+  #haveAllCome({ operation }: PhaseJob, { jobs }: Meeting): boolean {
     const { assigned } = this.#modules.volumes();
     return (operation.pausesWith ?? []).every(
       (name) => jobs.has(name) || assigned?.volumes.get(name)?.operation?.id !== operation.id,
@@ -93,7 +93,7 @@ export class Pauses {
   }
 
   /** All attempts share one limit, and count as one pause. */
-  async #copy(given: readonly StepJob[]): Promise<Result> {
+  async #copy(given: readonly PhaseJob[]): Promise<Result> {
     const { passes } = this.#modules;
     let pauseMs = 0;
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
@@ -112,7 +112,7 @@ export class Pauses {
     );
   }
 
-  async #copyFrozen(jobs: readonly StepJob[], msMax: number): Promise<Attempt> {
+  async #copyFrozen(jobs: readonly PhaseJob[], msMax: number): Promise<Attempt> {
     const { passes, freeze, disk, clock } = this.#modules;
     const names = jobs.map(({ volume }) => volume.id);
     const [late, ready, started] = [
@@ -152,8 +152,8 @@ function noop(): void {}
 
 /** Works on all jobs at once. The abort or failure of one ends all, and the result waits for the end of all. */
 async function together<T>(
-  jobs: readonly StepJob[],
-  work: (job: StepJob) => Promise<T>,
+  jobs: readonly PhaseJob[],
+  work: (job: PhaseJob) => Promise<T>,
   ...more: AbortSignal[]
 ): Promise<T[]> {
   const failed = new AbortController();
@@ -165,11 +165,11 @@ async function together<T>(
   return results as T[];
 }
 
-function limitOf(jobs: readonly StepJob[]): number {
+function limitOf(jobs: readonly PhaseJob[]): number {
   return Math.min(...jobs.map(({ volume }) => volumeSettingsOf({ labels: volume.settings }).pauseMsMax));
 }
 
-function tooLong(jobs: readonly StepJob[]): ShoalError {
+function tooLong(jobs: readonly PhaseJob[]): ShoalError {
   const [names, msMax] = [jobs.map(({ volume }) => volume.id), limitOf(jobs)];
   return new PauseOverrunError(
     'DEADLINE_EXCEEDED',

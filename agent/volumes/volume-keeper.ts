@@ -2,11 +2,12 @@ import { Coalescer } from '#proto/base/coalescer.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { AssignedOperation, AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import { awaitsWitnesses } from '#proto/types/volumes/rules.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { FolderSize } from '#proto/types/volumes/volume.ts';
 import type { LocalVolume, VolumeContainer } from './disk.ts';
 import { Marker } from './marker.ts';
+import { type PhaseModules, PhaseRun } from './phase-run.ts';
 import {
   expiringAsides,
   type FolderChange,
@@ -19,9 +20,8 @@ import {
 } from './plan/next-change.ts';
 import { reportOf } from './plan/report.ts';
 import { assertSafe } from './plan/safety.ts';
-import { type StepModules, StepRun } from './step-run.ts';
 
-export interface KeeperModules extends StepModules {
+export interface KeeperModules extends PhaseModules {
   readonly assigned: () => Pick<NodeAssignments, 'self' | 'volumes'>;
   /** Stops the tasks on this node that are bound to the volume. */
   readonly stopTasks: (volume: AssignedVolume, signal: AbortSignal) => Promise<void>;
@@ -42,7 +42,7 @@ const EXPIRY_CHECK_MS = 3_600_000;
 /** More changes than one pass can need: the disk does not do as it is told. */
 const CHANGES_MAX = 10;
 
-/** Reconciles the folders of one name with the assignments, and runs this node's step of the volume's operation. */
+/** Reconciles the folders of one name with the assignments, and runs this node's phase of the volume's operation. */
 export class VolumeKeeper implements AsyncDisposable {
   readonly #name: string;
   readonly #modules: KeeperModules;
@@ -52,7 +52,7 @@ export class VolumeKeeper implements AsyncDisposable {
   /** The containers that still read a folder that was set aside. */
   #staleReaders: VolumeContainer[] = [];
   #local: LocalVolume | undefined;
-  #step: StepRun | undefined;
+  #phase: PhaseRun | undefined;
   #failure: string | undefined;
   #unexplainedSinceMs: number | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -83,7 +83,7 @@ export class VolumeKeeper implements AsyncDisposable {
 
   /** Whether the node has nothing under the name, and nothing is left to do. */
   get isIdle(): boolean {
-    const isBusy = this.#isPassDue || this.#step !== undefined || this.#failure !== undefined;
+    const isBusy = this.#isPassDue || this.#phase !== undefined || this.#failure !== undefined;
     const { folder, hasDriver, staging, standby, removed, asides = [] } = this.#local ?? {};
     return !isBusy && !folder && !hasDriver && !staging && !standby && !removed && asides.length === 0;
   }
@@ -91,7 +91,7 @@ export class VolumeKeeper implements AsyncDisposable {
   report(size: FolderSize | undefined): ReportedVolume | undefined {
     if (this.#local === undefined) return undefined;
     const facts = this.#facts(this.#local);
-    const status = this.#step?.performs(ownOperation(facts)) ? this.#step.status : undefined;
+    const status = this.#phase?.performs(ownOperation(facts)) ? this.#phase.status : undefined;
     return reportOf(this.#name, facts, { status, size });
   }
 
@@ -99,7 +99,7 @@ export class VolumeKeeper implements AsyncDisposable {
     this.#stopping.abort(new Error('the agent is stopping'));
     await this.#passes.idle();
     this.#cancelTimer?.();
-    await this.#step?.[Symbol.asyncDispose]();
+    await this.#phase?.[Symbol.asyncDispose]();
   }
 
   #facts(local: LocalVolume): VolumeFacts {
@@ -118,7 +118,7 @@ export class VolumeKeeper implements AsyncDisposable {
       this.#maybeRenewReaders(changed);
       const facts = await this.#marker.maybeAdvance(changed, this.#beginsCopy(changed));
       this.#local = facts.local;
-      this.#maybeBeginStep(facts);
+      this.#maybeBeginPhase(facts);
       againMs = Math.min(await this.#expire(facts), this.#marker.waitMs);
       this.#failure = undefined;
     } catch (err) {
@@ -137,9 +137,9 @@ export class VolumeKeeper implements AsyncDisposable {
     for (let count = 0; count < CHANGES_MAX; count++) {
       const facts = this.#facts(await this.#modules.disk.read(this.#name));
       this.#local = facts.local;
-      if (this.#step !== undefined && !this.#step.performs(ownOperation(facts))) {
-        await this.#step[Symbol.asyncDispose]();
-        this.#step = undefined;
+      if (this.#phase !== undefined && !this.#phase.performs(ownOperation(facts))) {
+        await this.#phase[Symbol.asyncDispose]();
+        this.#phase = undefined;
         continue;
       }
       const change = nextChange(facts) ?? this.#overdueStaging(facts);
@@ -244,25 +244,25 @@ export class VolumeKeeper implements AsyncDisposable {
     return this.#modules.disk.containers(this.#name).some(({ isRunning }) => isRunning);
   }
 
-  /** Returns the operation whose step may begin now. A copy of data that may be old must wait, like the tasks. */
+  /** Returns the operation whose phase may begin now. A copy of data that may be old must wait, like the tasks. */
   #dueOperation(facts: VolumeFacts): AssignedOperation | undefined {
     const operation = ownOperation(facts);
-    if (this.#step !== undefined || operation === undefined || operation.step === 'stop') return undefined;
-    return awaitsWitnesses(facts.volume?.data) && STEPS[operation.step].work === 'read'
+    if (this.#phase !== undefined || operation === undefined || operation.step === 'stop') return undefined;
+    return awaitsWitnesses(facts.volume?.data) && PHASES[operation.step].work === 'read'
       ? undefined
       : operation;
   }
 
-  /** Whether the next step fixes the moment of a standby copy or a backup. */
+  /** Whether the next phase fixes the moment of a standby copy or a backup. */
   #beginsCopy(facts: VolumeFacts): boolean {
-    const { work, completesStaging, isFinal } = STEPS[this.#dueOperation(facts)?.step ?? 'stop'];
+    const { work, completesStaging, isFinal } = PHASES[this.#dueOperation(facts)?.step ?? 'stop'];
     return work === 'read' && Boolean(completesStaging ?? isFinal);
   }
 
-  #maybeBeginStep(facts: VolumeFacts): void {
+  #maybeBeginPhase(facts: VolumeFacts): void {
     const operation = this.#dueOperation(facts);
     if (operation === undefined || facts.volume === undefined) return;
-    this.#step = new StepRun(facts.volume, operation, {
+    this.#phase = new PhaseRun(facts.volume, operation, {
       ...this.#modules,
       markWrites: () => this.#marker.advanceIfWritten(facts),
       onEnd: () => void this.reconcile(),

@@ -1,5 +1,5 @@
 import type { Consensus, Membership } from '../consensus/consensus.ts';
-import { nextRebootStep, rebootQueue } from '../orchestrator/nodes/reboot.ts';
+import { nextRebootPhase, rebootQueue } from '../orchestrator/nodes/reboot.ts';
 import { nextWireguardStage } from '../orchestrator/nodes/wireguard.ts';
 import { type DutyModules, runDuty } from './duty.ts';
 
@@ -39,7 +39,7 @@ async function takeStep({
     await membership.transferLeadership();
     return POLL_EVERY_MS;
   }
-  const update = nextRebootStep(store.view(), Math.floor(clock.wallMs()));
+  const update = nextRebootPhase(store.view(), Math.floor(clock.wallMs()));
   if (update === undefined) return POLL_EVERY_MS;
   await store.update(update);
   const { step = 'done', error } = store.view().nodes.get(node.id)?.reboot ?? {};

@@ -64,7 +64,7 @@ export class PendingWork {
   readonly #displaced = new Map<string, readonly ServiceId[]>();
   /** Nodes on which a backup has ended, so that another may begin. */
   readonly #nodesAfterBackup = new Set<NodeId>();
-  /** Volumes whose backup has left a step, so that the backup of another member may begin. */
+  /** Volumes whose backup has left a phase, so that the backup of another member may begin. */
   readonly #backedUp = new Set<string>();
   /** Services that wait for applied versions: to release tasks, or to confirm routes. */
   readonly #stopping = new Set<ServiceId>();

@@ -202,7 +202,7 @@ export type Change =
       readonly kind: 'shiftTimes';
       readonly byMs: number;
       readonly afterMs: number;
-      /** Also shifts the steps of reboots. Absent only in old log entries, whose replay must give the same state as before. */
+      /** Also shifts the phases of reboots. Absent only in old log entries, whose replay must give the same state as before. */
       readonly withReboots?: boolean;
     }
   /** Sets the user's settings of a node and its specVersion; status, role and description stay. */

@@ -1,9 +1,9 @@
-import { withStoredStep } from '#proto/types/volumes/steps.ts';
+import { withStoredPhase } from '#proto/types/volumes/phases.ts';
 import type { RowOf, TableName } from './schema.ts';
 
 const UNHASHED_OF_STANDBY = { writers: undefined, mark: undefined };
 
-/** Leaves out the fields that managers of older releases drop without harm, and names steps as they do. */
+/** Leaves out the fields that managers of older releases drop without harm, and names phases as they do. */
 const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
   task: (row) => {
     return {
@@ -59,7 +59,7 @@ const HASHED: { readonly [T in TableName]?: (row: RowOf<T>) => object } = {
       },
       standby: standby && { ...standby, ...UNHASHED_OF_STANDBY },
       operation: operation && {
-        ...withStoredStep(operation),
+        ...withStoredPhase(operation),
         group: undefined,
         status: operation.status && {
           ...operation.status,

@@ -8,9 +8,9 @@ import type {
 } from '#proto/api/volumes.ts';
 import { openLossesOf } from '#proto/types/volumes/losses.ts';
 import { partAt } from '#proto/types/volumes/parts.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import { backupModeOf, checkOf } from '#proto/types/volumes/repository.ts';
 import { dataFolderOf, isSameStamp, majorOperationOf } from '#proto/types/volumes/rules.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
 import type {
   AsideFolder,
   Volume,
@@ -155,7 +155,7 @@ function operationView(view: StoreView, operation: VolumeOperation): OperationVi
   return {
     ID: operation.id,
     Kind: operation.kind,
-    Step: STEPS[operation.step].stored,
+    Step: PHASES[operation.step].stored,
     Node: nodeNameOf(view.nodes, operation.nodeId),
     Reason: operation.reason,
     StartedAt: timestamp(operation.startedAtMs),

@@ -1,4 +1,4 @@
-import type { RebootStep } from '../types/reboot.ts';
+import type { RebootPhase } from '../types/reboot.ts';
 import type { WireguardStage } from '../types/wireguard.ts';
 import { operation } from './operation.ts';
 
@@ -33,7 +33,7 @@ export interface RebootJson {
 interface RebootView {
   readonly ID: string;
   readonly Name: string;
-  readonly Step: RebootStep;
+  readonly Step: RebootPhase;
   /** What the step waits for, or why it has failed. */
   readonly Reason?: string;
 }

@@ -1,4 +1,4 @@
-import type { DeploymentResult, DeploymentStage, ServiceStep } from '../types/deployment.ts';
+import type { DeploymentResult, DeploymentStage, ServicePhase } from '../types/deployment.ts';
 import type { Role } from '../types/objects.ts';
 import type { LabelMap, RegistryAuth } from '../types/specs.ts';
 import type { RoutePlan } from './ingress.ts';
@@ -251,7 +251,7 @@ export interface DeploymentStatusView {
 
 export interface ServiceProgressView {
   readonly Name: string;
-  readonly Step: ServiceStep;
+  readonly Step: ServicePhase;
   /** Tasks of the wanted spec that are healthy, or for a job have succeeded. */
   readonly Ready: number;
   readonly Desired: number;

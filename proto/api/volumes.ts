@@ -1,4 +1,4 @@
-import type { StoredStep } from '../types/volumes/steps.ts';
+import type { StoredPhase } from '../types/volumes/phases.ts';
 import type { OperationKind } from '../types/volumes/volume.ts';
 import type { CheckedRepositoryView } from './managers.ts';
 import type { MergeReply, SentFiles } from './node.ts';
@@ -132,7 +132,7 @@ export interface VolumeUserView {
 export interface OperationView {
   readonly ID: number;
   readonly Kind: OperationKind;
-  readonly Step: StoredStep;
+  readonly Step: StoredPhase;
   /** The node that does the work: the target of a move. */
   readonly Node: string;
   readonly Reason: string;

@@ -1,7 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type { NodeId } from '../types/ids.ts';
 import type { ManagerStatus, Node, NodeDescription, NodeStatus, NodeTls } from '../types/objects.ts';
-import type { NodeReboot, RebootStep } from '../types/reboot.ts';
+import type { NodeReboot, RebootPhase } from '../types/reboot.ts';
 import type { NodeSpec } from '../types/specs.ts';
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from '../types/states.ts';
 import { genericResources, rowConverter } from './common.ts';
@@ -142,7 +142,7 @@ export const managerStatus = messageConverter<ManagerStatus, wire.ManagerStatus>
 });
 
 const reboot = messageConverter<NodeReboot, wire.NodeReboot>('reboot of a node', {
-  step: word<RebootStep>('step of a reboot', {
+  step: word<RebootPhase>('step of a reboot', {
     queued: true,
     checking: true,
     leaving: true,

@@ -3,12 +3,12 @@ import type * as wire from '../gen/shoal.ts';
 import type { NodeId, ServiceId, TaskId } from '../types/ids.ts';
 import type * as assigned from '../types/volumes/assigned.ts';
 import {
-  type OperationStep,
-  STEPS,
-  type StoredStep,
-  stepsOf,
-  withStoredStep,
-} from '../types/volumes/steps.ts';
+  type OperationPhase,
+  PHASES,
+  phasesOf,
+  type StoredPhase,
+  withStoredPhase,
+} from '../types/volumes/phases.ts';
 import type * as types from '../types/volumes/volume.ts';
 import { SIZE_TIMES } from '../types/volumes/volume.ts';
 import { backup, line, mark, stamp } from './backup.ts';
@@ -43,7 +43,7 @@ const kind = word<types.OperationKind>('operation on a volume', {
   remove: true,
 });
 
-const step = word<StoredStep>('step of an operation', {
+const step = word<StoredPhase>('step of an operation', {
   copy: true,
   stop: true,
   finish: true,
@@ -271,10 +271,10 @@ const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volu
   ...COPY_FIELDS,
 });
 
-/** An operation as it is stored and sent: all kinds share their fields and the names of their steps. */
+/** An operation as it is stored and sent: all kinds share their fields and the names of their phases. */
 interface Flat extends types.OperationBase, Partial<types.OperationDetails> {
   readonly kind: types.OperationKind;
-  readonly step: StoredStep;
+  readonly step: StoredPhase;
 }
 
 const NEEDED: { readonly [Kind in types.OperationKind]?: readonly (keyof types.OperationDetails)[] } = {
@@ -287,21 +287,21 @@ function byKind<More, Wire>(
   flat: Converter<Flat & More, Wire>,
 ): Converter<types.OperationBase & types.OperationWork & More, Wire> {
   type Operation = types.OperationBase & types.OperationWork & More;
-  const flatten = (operation: Operation) => withStoredStep(operation) as Flat & More;
+  const flatten = (operation: Operation) => withStoredPhase(operation) as Flat & More;
   return {
     toWire: (operation) => flat.toWire(flatten(operation)),
     needOf: (operation) => flat.needOf?.(flatten(operation)),
     fromWire(message) {
       const stored = flat.fromWire(message);
-      return { ...stored, step: checkedStepOf(stored) } as Operation;
+      return { ...stored, step: checkedPhaseOf(stored) } as Operation;
     },
   };
 }
 
-function checkedStepOf(stored: Flat): OperationStep {
+function checkedPhaseOf(stored: Flat): OperationPhase {
   const missing = NEEDED[stored.kind]?.find((field) => stored[field] === undefined);
   if (missing !== undefined) throw invalid(`the ${stored.kind} of a volume lacks its field ${missing}`);
-  const found = stepsOf(stored).find((each) => STEPS[each].stored === stored.step);
+  const found = phasesOf(stored).find((each) => PHASES[each].stored === stored.step);
   if (found === undefined) throw invalid(`the ${stored.kind} of a volume has no step ${stored.step}`);
   return found;
 }

@@ -1,7 +1,7 @@
 import type { CheckedRepositoryView } from '../api/managers.ts';
 import type { BackupView, OperationView, VolumeView } from '../api/volumes.ts';
 import { humanSize } from '../base/bytes.ts';
-import type { StoredStep } from '../types/volumes/steps.ts';
+import type { StoredPhase } from '../types/volumes/phases.ts';
 import type { OperationKind } from '../types/volumes/volume.ts';
 import { humanAge } from './age.ts';
 
@@ -27,7 +27,7 @@ const ACTIVITIES: Readonly<Record<OperationKind, string>> = {
   remove: 'removing from',
 };
 
-const STEPS: Readonly<Record<StoredStep, string>> = {
+const PHASES: Readonly<Record<StoredPhase, string>> = {
   copy: 'copying',
   stop: 'stopping its tasks',
   finish: 'copying the last changes',
@@ -43,11 +43,11 @@ export function operationText(operation: OperationView, sizeText = humanSize): s
     return `${ACTIVITIES[Kind]} ${Node}: waiting, because ${operation.Waits}`;
   if (Kind === 'failover' && Step === 'copy')
     return `${ACTIVITIES[Kind]} ${Node}: making sure that the old task is fenced off`;
-  const step =
+  const phase =
     Kind === 'remove'
       ? ''
-      : `: ${Kind === 'standby' ? 'copying' : STEPS[Step]}${amountText(operation, sizeText)}`;
-  return `${ACTIVITIES[Kind]} ${Node}${step}`;
+      : `: ${Kind === 'standby' ? 'copying' : PHASES[Step]}${amountText(operation, sizeText)}`;
+  return `${ACTIVITIES[Kind]} ${Node}${phase}`;
 }
 
 function amountText({ Step, CopiedBytes, TotalBytes }: OperationView, sizeText: typeof humanSize): string {

@@ -18,7 +18,7 @@ export type DeploymentStage =
 export type DeploymentResult = 'succeeded' | 'rolled-back' | 'aborted' | 'failed' | 'replaced';
 
 /** Where a deployment stands with one service. */
-export type ServiceStep =
+export type ServicePhase =
   | 'unchanged'
   | 'waiting'
   | 'fetching'

@@ -3,12 +3,12 @@
  * spare the node. `leaving`: its tasks without data and its visitors go elsewhere. `restarting`: until it reports another boot.
  * `returning`: until its tasks run and it is in DNS. `failed` stays until the next request or a cancellation.
  */
-export type RebootStep = 'queued' | 'checking' | 'leaving' | 'restarting' | 'returning' | 'failed';
+export type RebootPhase = 'queued' | 'checking' | 'leaving' | 'restarting' | 'returning' | 'failed';
 
 /** A requested reboot of a node, which the leader carries out. */
 export interface NodeReboot {
-  readonly step: RebootStep;
-  /** When the step began. */
+  readonly step: RebootPhase;
+  /** When the phase began. */
   readonly sinceMs: number;
   /** The boot that is to end. */
   readonly bootId: string;

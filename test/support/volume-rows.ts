@@ -24,7 +24,7 @@ export function copyOn(node: string, folder: VolumeCopy['folder'] = { stamp: STA
   return { nodeId: node as NodeId, folder, asides: [] };
 }
 
-/** Returns a move to `node` in its first step. */
+/** Returns a move to `node` in its first phase. */
 export function operationOn(node: string, more: Partial<VolumeOperation> = {}): VolumeOperation {
   return {
     id: 7,

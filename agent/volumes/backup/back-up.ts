@@ -7,7 +7,7 @@ import type { AssignedVolume, RepositoryAccess } from '#proto/types/volumes/assi
 import { contentsOf } from '#proto/types/volumes/contents.ts';
 import { FILES } from '#proto/types/volumes/folders.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
-import type { StepJob, StepRunner } from '../step-runner.ts';
+import type { PhaseJob, PhaseRunner } from '../phase-runner.ts';
 import { runCommand, type TaskShell } from './command.ts';
 import type { Repositories, SaveRequest } from './repositories.ts';
 
@@ -16,7 +16,7 @@ export interface BackupModules {
   /** Asks the managers for the repository of a volume on whose operation this node works. */
   readonly accessOf: (volume: string, signal: AbortSignal) => Promise<RepositoryAccess>;
   /** Copies the data to the staging folder. */
-  readonly localCopy: StepRunner;
+  readonly localCopy: PhaseRunner;
   /** Returns a running task that is bound to the volume. */
   readonly taskOf: (volume: AssignedVolume) => TaskShell | undefined;
   readonly clock: Clock;
@@ -27,8 +27,8 @@ const RESTICS_MAX = 2;
 /** In a restored database, the slot of a follower that never returns would keep all log. */
 const FOLLOWER_SLOTS = 'pg_replslot/shoal_*';
 
-/** Returns the runners of the steps that only backups have. */
-export function backupRunners(modules: BackupModules): Record<'prepare' | 'upload', StepRunner> {
+/** Returns the runners of the phases that only backups have. */
+export function backupRunners(modules: BackupModules): Record<'prepare' | 'upload', PhaseRunner> {
   const uploads = new Limiter(RESTICS_MAX);
   return {
     async prepare(job) {
@@ -47,7 +47,7 @@ export function backupRunners(modules: BackupModules): Record<'prepare' | 'uploa
 }
 
 function subjectOfJob(
-  { volume, operation, mark }: StepJob,
+  { volume, operation, mark }: PhaseJob,
   { volumesElsewhere, hostname }: RepositoryAccess,
 ): SaveRequest['of'] {
   const { stamp, startedAtMs, group = operation.pausesWith?.toSorted() } = operation;
@@ -81,7 +81,7 @@ function excludesOf({ settings, log }: AssignedVolume): readonly string[] {
 }
 
 /** Checks the repository, so that no task stops in vain, and runs the volume's command. */
-async function prepare({ volume, signal }: StepJob, modules: BackupModules): Promise<RepositoryAccess> {
+async function prepare({ volume, signal }: PhaseJob, modules: BackupModules): Promise<RepositoryAccess> {
   const access = await modules.repositories.prepare(() => modules.accessOf(volume.id, signal), signal);
   await runCommand('backupCommand', volume, { ...modules, task: modules.taskOf(volume) }, signal);
   return access;
@@ -89,7 +89,7 @@ async function prepare({ volume, signal }: StepJob, modules: BackupModules): Pro
 
 /** Returns the folder to upload. The labels may have changed since the backup began, so they alone do not decide. */
 async function sourceOf(
-  job: StepJob,
+  job: PhaseJob,
   modules: BackupModules,
 ): Promise<{ access: RepositoryAccess; source: string }> {
   if (job.isStaged)

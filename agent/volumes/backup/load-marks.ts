@@ -19,7 +19,7 @@ export interface LoadMarks {
   /** Returns what the restored backup had, if that is known. */
   contentsOf(volume: string): BackupContents | undefined;
   write(volume: string, mark: LoadMark): Promise<void>;
-  /** Calls `load` if a restore without the step `load` has left that due. */
+  /** Calls `load` if a restore without the phase `load` has left that due. */
   whenDue(volume: string, load: () => Promise<void>): Promise<void>;
 }
 

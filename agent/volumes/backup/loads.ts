@@ -5,7 +5,7 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { requireLoadable, runsRestoreCommand } from '#proto/types/volumes/contents.ts';
 import type { NodeVolumes } from '../node-volumes.ts';
-import type { StepResult, StepRunner } from '../step-runner.ts';
+import type { PhaseResult, PhaseRunner } from '../phase-runner.ts';
 import type { TaskShell } from './command.ts';
 import { runCommand } from './command.ts';
 import type { LoadMarks } from './load-marks.ts';
@@ -25,7 +25,7 @@ const CHECK_EVERY_MS = 1_000;
 const ENDING_MS = 2_000;
 const INTERRUPTED = { isInterrupted: true };
 
-/** Performs the step `load`. The restore command runs at most once on the files of a download, and only in their first task. */
+/** Performs the phase `load`. The restore command runs at most once on the files of a download, and only in their first task. */
 export class Loads {
   readonly #modules: LoadsModules;
   /** The tasks that are healthy, and wait for their dumps. */
@@ -37,8 +37,8 @@ export class Loads {
     this.#modules = modules;
   }
 
-  readonly run: StepRunner = async ({ volume: { id: name }, signal }) => {
-    let result: StepResult | undefined;
+  readonly run: PhaseRunner = async ({ volume: { id: name }, signal }) => {
+    let result: PhaseResult | undefined;
     const isOver = async (): Promise<boolean> => {
       const volume = this.#assigned(name);
       result = volume && (await this.#advance(volume, signal));
@@ -96,8 +96,8 @@ export class Loads {
     throw refused(`the dump of volume ${name} is not loaded: ${cause}`);
   }
 
-  /** Returns undefined while the step waits for its task. */
-  async #advance(volume: AssignedVolume, signal: AbortSignal): Promise<StepResult | undefined> {
+  /** Returns undefined while the phase waits for its task. */
+  async #advance(volume: AssignedVolume, signal: AbortSignal): Promise<PhaseResult | undefined> {
     const { marks } = this.#modules;
     const mark = marks.read(volume.id);
     if (mark?.state === 'loaded') return {};
@@ -108,7 +108,7 @@ export class Loads {
     return this.#ready.has(mark.taskId) ? await this.#load(volume, mark.taskId, signal) : undefined;
   }
 
-  async #load(volume: AssignedVolume, taskId: TaskId, signal: AbortSignal): Promise<StepResult> {
+  async #load(volume: AssignedVolume, taskId: TaskId, signal: AbortSignal): Promise<PhaseResult> {
     const { marks, taskOf, clock } = this.#modules;
     await marks.write(volume.id, { taskId, state: 'loading' });
     try {

@@ -12,7 +12,7 @@ import { type Writer, writerOf } from '#proto/types/volumes/lines.ts';
 import { supersededOf, tagsOfBatch } from '#proto/types/volumes/log-archive.ts';
 import type { LogBatch } from '#proto/types/volumes/stored-backup.ts';
 import type { VolumeBackup } from '#proto/types/volumes/volume.ts';
-import type { StepJob } from '../step-runner.ts';
+import type { PhaseJob } from '../phase-runner.ts';
 import { Connections } from './connections.ts';
 import { countLostFiles, type DataPart, refuseRotten, repairIndex, verify } from './damage.ts';
 import { hasFailed } from './failures.ts';
@@ -45,7 +45,7 @@ export interface SaveRequest {
   /** See PATH_PATTERNS. */
   readonly excludes?: readonly string[] | undefined;
   readonly keep: Retention;
-  readonly onProgress?: StepJob['onProgress'];
+  readonly onProgress?: PhaseJob['onProgress'];
   readonly signal: AbortSignal;
 }
 

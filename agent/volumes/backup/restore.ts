@@ -11,7 +11,7 @@ import { spaceAboveDiskFull } from '../../core/linux/files/disk-space.ts';
 import { RoomWatch } from '../../core/linux/files/room-watch.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
 import type { VolumeDisk } from '../disk.ts';
-import type { StepJob, StepRunner } from '../step-runner.ts';
+import type { PhaseJob, PhaseRunner } from '../phase-runner.ts';
 import type { BackupModules } from './back-up.ts';
 import { hasFailed } from './failures.ts';
 import { contentsBeside, oldMarkBeside } from './load-marks.ts';
@@ -25,8 +25,8 @@ export interface RestoreModules extends Pick<BackupModules, 'accessOf' | 'clock'
 
 const MB = 1_000_000;
 
-/** Returns the runner of the step `download`, which fills the staging folder. */
-export function restoreRunner({ repositories, accessOf, hostname, clock }: RestoreModules): StepRunner {
+/** Returns the runner of the phase `download`, which fills the staging folder. */
+export function restoreRunner({ repositories, accessOf, hostname, clock }: RestoreModules): PhaseRunner {
   return async (job) => {
     const { volume, operation, stagingPath: folder, onProgress, signal } = job;
     const access = await accessOf(volume.id, signal);
@@ -83,7 +83,7 @@ function isForgotten(stamp: VolumeStamp | undefined, data: VolumeData | undefine
 
 /** Without an id, all volumes of the operation come to the same moment, because each applies this rule. */
 function backupFor(
-  { volume, operation }: StepJob,
+  { volume, operation }: PhaseJob,
   backups: readonly StoredBackup[],
   access: RepositoryAccess,
 ): StoredBackup {
@@ -104,13 +104,13 @@ function backupFor(
 type AsideDisk = Pick<VolumeDisk, 'read' | 'containers'>;
 
 /**
- * Returns a runner of the step `download` that also restores folders that were set aside. It copies them. An undo that cannot
+ * Returns a runner of the phase `download` that also restores folders that were set aside. It copies them. An undo that cannot
  * copy its folder takes the folder itself, because a failed restore may have filled the disk.
  */
 export function withAsides(
-  download: StepRunner,
+  download: PhaseRunner,
   { disk, localCopy }: Pick<BackupModules, 'localCopy'> & { readonly disk: AsideDisk },
-): StepRunner {
+): PhaseRunner {
   return async (job) => {
     const { asidePath: wanted, lossId, volume = job.volume.id } = job.operation.restoreFrom ?? {};
     if (wanted === undefined) return await download(job);
@@ -130,7 +130,7 @@ export function withAsides(
 }
 
 /** An aside is a volume of its own, which users may have given to a container, or put on another disk. */
-async function canMove(asidePath: string, { stagingPath }: StepJob, disk: AsideDisk): Promise<boolean> {
+async function canMove(asidePath: string, { stagingPath }: PhaseJob, disk: AsideDisk): Promise<boolean> {
   const name = basename(dirname(asidePath));
   const { folder } = await disk.read(name);
   if (!folder || folder.content === 'missing' || folder.mountPoint) return false;
@@ -139,7 +139,7 @@ async function canMove(asidePath: string, { stagingPath }: StepJob, disk: AsideD
 }
 
 /** restic would keep the files of an interrupted attempt that the backup does not have. */
-async function empty({ stagingPath }: StepJob): Promise<void> {
+async function empty({ stagingPath }: PhaseJob): Promise<void> {
   for (const name of await readdir(stagingPath, 'buffer'))
     await rm(Buffer.concat([Buffer.from(join(stagingPath, '/')), name]), { recursive: true, force: true });
 }

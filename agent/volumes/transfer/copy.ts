@@ -2,10 +2,10 @@ import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
-import type { StepJob } from '../step-runner.ts';
+import type { PhaseJob } from '../phase-runner.ts';
 import { COPIED_LISTING, NEXT_LISTING, OVERWRITTEN } from './helper/protocol.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 import { afterPasses, type PassReport } from './pacing.ts';
@@ -22,13 +22,13 @@ const BROKEN_MAX = 5;
 type Modules = Pick<TransferModules, 'clock' | 'log'> & TransferOpts & { readonly runPass: PassRunner };
 
 /** Makes the job's staging folder equal to the source, and syncs it. */
-export async function copyVolume(job: StepJob, modules: Modules): Promise<void> {
-  if (STEPS[job.operation.step].completesStaging) await syncedPass({ job, isLast: true }, modules);
+export async function copyVolume(job: PhaseJob, modules: Modules): Promise<void> {
+  if (PHASES[job.operation.step].completesStaging) await syncedPass({ job, isLast: true }, modules);
   else await copyAhead(job, modules);
 }
 
 /** Repeats passes while the tasks run, until the rest can be sent in a short stop. */
-async function copyAhead(job: StepJob, modules: Modules): Promise<void> {
+async function copyAhead(job: PhaseJob, modules: Modules): Promise<void> {
   const reports: PassReport[] = [];
   for (;;) {
     const report = await recordedPass({ job, isLast: false }, modules);
@@ -81,7 +81,7 @@ async function retriedPass(pass: TargetPass, modules: Modules): Promise<PassFigu
   let [broken, reachedAtMs] = [0, clock.monotonicMs()];
   for (;;) {
     const attempt = { hasBegun: false };
-    const onProgress: StepJob['onProgress'] = (progress) => {
+    const onProgress: PhaseJob['onProgress'] = (progress) => {
       attempt.hasBegun = true;
       job.onProgress(progress);
     };
@@ -100,7 +100,7 @@ async function retriedPass(pass: TargetPass, modules: Modules): Promise<PassFigu
   }
 }
 
-function unreachable({ volume }: StepJob, { hostname }: TransferOpts, cause: unknown): ShoalError {
+function unreachable({ volume }: PhaseJob, { hostname }: TransferOpts, cause: unknown): ShoalError {
   return new ShoalError(
     'UNAVAILABLE',
     `node ${hostname} cannot reach the node that has volume ${volume.id} (${messageOf(cause)}): check that node's daemon, and that its peer port (7946/tcp by default) is open`,
@@ -108,7 +108,7 @@ function unreachable({ volume }: StepJob, { hostname }: TransferOpts, cause: unk
   );
 }
 
-function tooFast(job: StepJob, passes: number, last: PassReport): ShoalError {
+function tooFast(job: PhaseJob, passes: number, last: PassReport): ShoalError {
   const rest = `${Math.ceil(last.receivedBytes / 1_000_000)} MB in ${Math.round(last.sendMs / 1000)} seconds`;
   const faster = job.operation.bytesPerSecondMax === undefined ? '' : 'allow a higher rate, ';
   return refused(

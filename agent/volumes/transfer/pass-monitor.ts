@@ -1,7 +1,7 @@
 import { type Clock, StopwatchWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
-import type { StepJob } from '../step-runner.ts';
+import type { PhaseJob } from '../phase-runner.ts';
 import type { PassPlan } from './helper/protocol.ts';
 import type { PassReport } from './pacing.ts';
 import { parseProgress } from './rsync.ts';
@@ -11,7 +11,7 @@ const STALL_MS = 120_000;
 const WATCH_PERIOD_MS = 1_000;
 const LINE_CHARS_MAX = 1_000;
 
-interface Modules extends Pick<StepJob, 'onProgress'> {
+interface Modules extends Pick<PhaseJob, 'onProgress'> {
   readonly clock: Pick<Clock, 'monotonicMs' | 'timer'>;
   readonly onStall: (error: ShoalError) => void;
 }

@@ -10,7 +10,7 @@ import { untilAborted } from '#proto/rpc/streams.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { ConfinedEnd, ConfinedProcess } from '../../core/linux/processes/confined/confined-process.ts';
 import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
-import type { StepJob } from '../step-runner.ts';
+import type { PhaseJob } from '../phase-runner.ts';
 import {
   BASE,
   LISTINGS,
@@ -38,7 +38,7 @@ export type PassSource = (
 ) => AsyncIterable<PassReply>;
 
 export interface TargetPass {
-  readonly job: StepJob;
+  readonly job: PhaseJob;
   /** Nothing writes to the source. */
   readonly isLast: boolean;
   /** In a copy on one node: the pass calls this when it is ready, and begins when that resolves. */
@@ -50,7 +50,7 @@ export type PassFigures = Omit<PassReport, 'durationMs'>;
 /** Makes the job's staging folder equal to a source, once. The staging folder is not synced. */
 export type PassRunner = (pass: TargetPass) => Promise<PassFigures>;
 
-export function listingsPathOf({ workPath }: StepJob): string {
+export function listingsPathOf({ workPath }: PhaseJob): string {
   return join(workPath, 'transfer');
 }
 

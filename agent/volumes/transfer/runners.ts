@@ -5,7 +5,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { entryNames } from '../../core/linux/files/maybe-read.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
 import type { PausedPasses } from '../pauses.ts';
-import type { StepJob, StepRunner } from '../step-runner.ts';
+import type { PhaseJob, PhaseRunner } from '../phase-runner.ts';
 import { copyVolume, recordedPass } from './copy.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 import type { PassSource } from './receive.ts';
@@ -17,16 +17,16 @@ interface MoveModules extends TransferModules {
   readonly peerAddrOf: (nodeId: NodeId) => string | undefined;
 }
 
-/** Returns the runner of the steps of a move, which reads from the node that has the data. */
-export function moveRunner(opts: TransferOpts, modules: MoveModules): StepRunner {
+/** Returns the runner of the phases of a move, which reads from the node that has the data. */
+export function moveRunner(opts: TransferOpts, modules: MoveModules): PhaseRunner {
   return async (job) => {
     await copyVolume(job, { ...opts, ...modules, runPass: passesFromData(job, opts, modules) });
     return {};
   };
 }
 
-/** Returns the runner of the step `replicate`, which reads the staging folder of the node that has the data. */
-export function standbyRunner(opts: TransferOpts, modules: MoveModules): StepRunner {
+/** Returns the runner of the phase `replicate`, which reads the staging folder of the node that has the data. */
+export function standbyRunner(opts: TransferOpts, modules: MoveModules): PhaseRunner {
   return async (job) => {
     const { standbyPath: dataPath, stagingPath } = job;
     // The second of the two folders begins as a copy of the first, so that no file crosses the network twice.
@@ -40,7 +40,7 @@ export function standbyRunner(opts: TransferOpts, modules: MoveModules): StepRun
   };
 }
 
-function passesFromData({ volume }: StepJob, opts: TransferOpts, modules: MoveModules): PassRunner {
+function passesFromData({ volume }: PhaseJob, opts: TransferOpts, modules: MoveModules): PassRunner {
   const source: PassSource = (requests, signal) => {
     const nodeId = volume.data?.nodeId;
     const addr = nodeId && modules.peerAddrOf(nodeId);
@@ -51,7 +51,7 @@ function passesFromData({ volume }: StepJob, opts: TransferOpts, modules: MoveMo
 }
 
 /** Returns the runner of a copy from `dataPath` to `stagingPath` on this node. */
-export function localCopyRunner(opts: TransferOpts, modules: TransferModules): StepRunner {
+export function localCopyRunner(opts: TransferOpts, modules: TransferModules): PhaseRunner {
   return async (job) => {
     await copyVolume(job, { ...opts, ...modules, runPass: localPasses(opts, modules) });
     return {};

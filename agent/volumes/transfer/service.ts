@@ -8,7 +8,7 @@ import { sendPass } from './send.ts';
 interface ServiceModules extends Pick<TransferModules, 'findRsync' | 'helpers'> {
   /** Returns the volume's folder. Throws unless `peer` is the target of this move and the data is on this node. */
   readonly authorise: (
-    move: { volume: string; operationId: number; step: 'copy' | 'finish'; peer: NodeId },
+    move: { volume: string; operationId: number; phase: 'copy' | 'finish'; peer: NodeId },
     signal: AbortSignal,
   ) => Promise<{ readonly dataPath: string }>;
 }
@@ -25,8 +25,8 @@ export function transferService(
       const iterator = messages[Symbol.asyncIterator]();
       const { volume, operationId, isLast } = await startOf(iterator);
       const peer = (call.peer as PeerIdentity).nodeId;
-      const step = isLast ? 'finish' : 'copy';
-      const { dataPath } = await modules.authorise({ volume, operationId, step, peer }, call.signal);
+      const phase = isLast ? 'finish' : 'copy';
+      const { dataPath } = await modules.authorise({ volume, operationId, phase, peer }, call.signal);
       const own = new AbortController();
       passes.get(volume)?.abort(new ShoalError('CANCELLED', `a newer copy of volume ${volume} has begun`));
       passes.set(volume, own);

@@ -10,9 +10,9 @@ export interface StatusReport extends DeploymentStatusView {
   readonly Log?: readonly string[];
 }
 
-type Step = ServiceProgressView['Step'];
+type Phase = ServiceProgressView['Step'];
 
-const STEPS: Readonly<Record<Step, Pick<Row, 'state' | 'color' | 'isBrief'>>> = {
+const PHASES: Readonly<Record<Phase, Pick<Row, 'state' | 'color' | 'isBrief'>>> = {
   unchanged: { state: 'unchanged', color: 'dim' },
   waiting: { state: 'waiting', color: 'dim' },
   fetching: { state: 'fetching', isBrief: true },
@@ -26,15 +26,15 @@ const STEPS: Readonly<Record<Step, Pick<Row, 'state' | 'color' | 'isBrief'>>> = 
   removed: { state: 'removed', color: 'green' },
 };
 
-/** In these steps the numbers of tasks say nothing. */
-const UNCOUNTED: readonly Step[] = ['waiting', 'fetching', 'failed', 'replaced', 'removed'];
+/** In these phases the numbers of tasks say nothing. */
+const UNCOUNTED: readonly Phase[] = ['waiting', 'fetching', 'failed', 'replaced', 'removed'];
 
-/** In these steps the detail changes with every state of a task. */
-const PASSING: readonly Step[] = ['fetching', 'updating', 'running-job', 'going-back'];
+/** In these phases the detail changes with every state of a task. */
+const PASSING: readonly Phase[] = ['fetching', 'updating', 'running-job', 'going-back'];
 
 export function serviceRow({ Name, Step, Ready, Desired, Detail }: ServiceProgressView): Row {
   const count = UNCOUNTED.includes(Step) || Desired === 0 ? '' : `${Ready}/${Desired}`;
-  const row = { name: Name, ...STEPS[Step] };
+  const row = { name: Name, ...PHASES[Step] };
   if (PASSING.includes(Step)) return { ...row, detail: count, activity: Detail ?? '' };
   return { ...row, detail: [count, Detail].filter(Boolean).join('  ') };
 }

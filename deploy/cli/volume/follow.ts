@@ -1,6 +1,6 @@
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
-import type { StoredStep } from '#proto/types/volumes/steps.ts';
+import type { StoredPhase } from '#proto/types/volumes/phases.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { unlessNotFound } from '../progress/retry.ts';
 import { NO_DEADLINE, waitUntil } from '../progress/wait.ts';
@@ -30,20 +30,20 @@ export async function followRemoval(client: Client, started: StartedView): Promi
 }
 
 /**
- * Returns the volume once it no longer has this operation, or is in `orStep`; undefined if the volume is gone. Meanwhile, it shows its
+ * Returns the volume once it no longer has this operation, or is in `orPhase`; undefined if the volume is gone. Meanwhile, it shows its
  * progress, and that of the volumes that take part.
  */
 export async function waitForEnd(
   client: Client,
   started: StartedView,
-  orStep?: StoredStep,
+  orPhase?: StoredPhase,
 ): Promise<VolumeView | undefined> {
   const wait = { see: `shoal volume inspect ${started.Volume}`, deadlineMs: NO_DEADLINE, pollMs: POLL_MS };
   return await waitUntil(wait, async ({ reader }) => {
     const names = [started.Volume, ...started.Together];
     const volumes = await Promise.all(names.map((name) => unlessNotFound(readVolume(reader(client), name))));
     const operation = volumes[0]?.Operation;
-    if (operation === undefined || operation.ID !== started.OperationID || operation.Step === orStep)
+    if (operation === undefined || operation.ID !== started.OperationID || operation.Step === orPhase)
       return { result: volumes[0] };
     return { waiting: volumes.flatMap((each) => (each && statusText(each)) ?? []) };
   });

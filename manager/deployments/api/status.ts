@@ -48,9 +48,9 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     ...(spec.message !== undefined && { Message: spec.message }),
     ...(spec.gitCommit !== undefined && { GitCommit: spec.gitCommit }),
     ...(spec.imagesFrom !== undefined && { ImagesFrom: spec.imagesFrom }),
-    Services: services.map(({ name, step, ready, desired, detail }) => ({
+    Services: services.map(({ name, phase, ready, desired, detail }) => ({
       Name: name,
-      Step: step,
+      Step: phase,
       Ready: ready,
       Desired: desired,
       ...(detail !== undefined && { Detail: detail }),

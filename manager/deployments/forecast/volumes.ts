@@ -1,6 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import { withStoredPhase } from '#proto/types/volumes/phases.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
-import { withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { awaitsRelocation, obstacleOf } from '../../orchestrator/volumes/operations/automatic.ts';
@@ -8,21 +8,21 @@ import { rowOf } from '../../orchestrator/volumes/records.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 
-/** Returns what nodes would report of all volumes if stamping a folder, and each step of an operation, succeeded at once. */
+/** Returns what nodes would report of all volumes if stamping a folder, and each phase of an operation, succeeded at once. */
 export function volumeReports(view: StoreView): Change[] {
   const reports = (id: NodeId | undefined): boolean =>
     id !== undefined && view.nodes.get(id)?.status.state === 'ready';
   return [...view.volumes.all()].flatMap((volume): Change[] => {
     const change =
-      (reports(volume.operation?.nodeId) ? stepDone(volume) : undefined) ??
+      (reports(volume.operation?.nodeId) ? phaseDone(volume) : undefined) ??
       (reports(volume.data?.nodeId) ? folderStamped(volume) : undefined);
     return change === undefined ? [] : [{ kind: 'putVolume', volume: { ...rowOf(volume), ...change } }];
   });
 }
 
-function stepDone({ operation }: Volume): Pick<Volume, 'operation'> | undefined {
+function phaseDone({ operation }: Volume): Pick<Volume, 'operation'> | undefined {
   if (operation === undefined || operation.step === 'stop') return undefined;
-  const { id: operationId, step, status } = withStoredStep(operation);
+  const { id: operationId, step, status } = withStoredPhase(operation);
   if (status?.step === step && status.isDone) return undefined;
   return {
     operation: { ...operation, status: { operationId, step, isDone: true, copiedBytes: 0, totalBytes: 0 } },

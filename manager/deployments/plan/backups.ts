@@ -28,7 +28,7 @@ import { enter } from './step.ts';
 
 /* The stage `backing-up`. The volumes' rows tell how far it is, so a new leader repeats no backup. */
 
-/** An operation has a limit for each step, but none while it waits for other replicas so that it may stop a task. */
+/** An operation has a limit for each phase, but none while it waits for other replicas so that it may stop a task. */
 const STOP_WAIT_MS_MAX = 10 * MINUTE_MS;
 /** How long the jobs wait for tasks that a backup has stopped. The deployment may be the fix for one that does not start. */
 const RESTART_MS_MAX = 2 * MINUTE_MS;

@@ -1,5 +1,5 @@
 import { unjudgedText } from '#proto/text/deployment-problems.ts';
-import type { ChangedService, Deployment, ServiceStep } from '#proto/types/deployment.ts';
+import type { ChangedService, Deployment, ServicePhase } from '#proto/types/deployment.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { AWAITED } from '../../orchestrator/dependencies/conditions.ts';
@@ -17,7 +17,7 @@ import { stepsLeftRunning } from './running-steps.ts';
 
 interface ServiceProgress {
   readonly name: string;
-  readonly step: ServiceStep;
+  readonly phase: ServicePhase;
   /** Tasks of the wanted spec that are healthy or have succeeded; while going back, those of the old spec. */
   readonly ready: number;
   readonly desired: number;
@@ -73,15 +73,15 @@ function hasFinished(view: StoreView, { serviceId }: ChangedService): boolean {
   );
 }
 
-function stepOfKept(
+function phaseOfKept(
   view: StoreView,
   entry: ChangedService,
   { ready, desired }: Counts,
-): Pick<ServiceProgress, 'step' | 'detail'> {
-  if (hasFinished(view, entry)) return { step: 'done' };
+): Pick<ServiceProgress, 'phase' | 'detail'> {
+  if (hasFinished(view, entry)) return { phase: 'done' };
   return ready < desired
-    ? { step: 'waiting', detail: 'left running, not ready yet' }
-    : { step: 'done', detail: 'left running' };
+    ? { phase: 'waiting', detail: 'left running, not ready yet' }
+    : { phase: 'done', detail: 'left running' };
 }
 
 function isUndone({ status }: Deployment): boolean {
@@ -106,21 +106,21 @@ function progressOfMember(
     name: wanted.name,
     ...(hasSpec && readiness ? countsOf(readiness) : notReady(wanted, member)),
   };
-  if (state?.service.stopped) return { ...counts, step: entry ? 'done' : 'unchanged', detail: 'stopped' };
+  if (state?.service.stopped) return { ...counts, phase: entry ? 'done' : 'unchanged', detail: 'stopped' };
   if (isUndone(deployment) && entry !== undefined) return progressBack(view, deployment, entry);
-  if (failure?.service === wanted.name) return { ...counts, step: 'failed' };
-  if (result === 'replaced' && entry) return { ...counts, step: 'replaced' };
-  if (result !== undefined || isUndone(deployment)) return { ...counts, step: entry ? 'done' : 'unchanged' };
-  if (isWritten(member)) return { ...counts, ...stepOfWritten(member) };
-  if (!members.isUnwritten(member)) return { ...counts, step: 'unchanged' };
-  if (stage === 'fetching') return { ...counts, step: 'fetching' };
+  if (failure?.service === wanted.name) return { ...counts, phase: 'failed' };
+  if (result === 'replaced' && entry) return { ...counts, phase: 'replaced' };
+  if (result !== undefined || isUndone(deployment)) return { ...counts, phase: entry ? 'done' : 'unchanged' };
+  if (isWritten(member)) return { ...counts, ...phaseOfWritten(member) };
+  if (!members.isUnwritten(member)) return { ...counts, phase: 'unchanged' };
+  if (stage === 'fetching') return { ...counts, phase: 'fetching' };
   if (stage === 'backing-up')
-    return { ...counts, step: 'waiting', detail: backupSummaryOf(view, deployment) };
+    return { ...counts, phase: 'waiting', detail: backupSummaryOf(view, deployment) };
   const awaited = stage === 'updating' ? members.awaitedBy(member) : undefined;
   const detail = awaited
     ? `waits for ${awaited.member.wanted.name} ${AWAITED[awaited.condition]}`
     : readerText(view, deployment, wanted);
-  return { ...counts, step: 'waiting', ...(detail && { detail }) };
+  return { ...counts, phase: 'waiting', ...(detail && { detail }) };
 }
 
 type Counts = Pick<ServiceProgress, 'ready' | 'desired'>;
@@ -133,16 +133,16 @@ function notReady(wanted: ServiceSpec, { state }: Member): Counts {
   return { ready: 0, desired: desiredOf(wanted, state) };
 }
 
-function stepOfWritten({ wanted, state, readiness }: Member): Pick<ServiceProgress, 'step' | 'detail'> {
+function phaseOfWritten({ wanted, state, readiness }: Member): Pick<ServiceProgress, 'phase' | 'detail'> {
   const detail = state && readiness ? whatIsAwaited(state, readiness) : 'was removed';
-  if (detail === undefined) return { step: 'done' };
-  return { step: isJob(wanted.mode) ? 'running-job' : 'updating', detail };
+  if (detail === undefined) return { phase: 'done' };
+  return { phase: isJob(wanted.mode) ? 'running-job' : 'updating', detail };
 }
 
 /** Returns the progress of a service that the stack is not to have. */
 function progressOfOther(view: StoreView, deployment: Deployment, entry: ChangedService): ServiceProgress {
   if (isUndone(deployment)) return progressBack(view, deployment, entry);
-  return { name: entry.name, step: entry.action === 'remove' ? 'removed' : 'waiting', ready: 0, desired: 0 };
+  return { name: entry.name, phase: entry.action === 'remove' ? 'removed' : 'waiting', ready: 0, desired: 0 };
 }
 
 function progressBack(view: StoreView, deployment: Deployment, entry: ChangedService): ServiceProgress {
@@ -154,25 +154,28 @@ function progressBack(view: StoreView, deployment: Deployment, entry: ChangedSer
   const counts = { name, ...countsOf(readiness ?? { ready: 0, desired: 0 }) };
   const isDeferred = entry.isDeferred && status.result === undefined;
   const peer = isDeferred && peerAheadOf(view, deployment, entry);
-  if (peer) return { ...counts, step: 'waiting', detail: `waits for ${peer.service.spec.name} to roll back` };
+  if (peer)
+    return { ...counts, phase: 'waiting', detail: `waits for ${peer.service.spec.name} to roll back` };
   const reader = isDeferred && before && readerText(view, deployment, before);
-  if (reader) return { ...counts, step: 'waiting', detail: reader };
+  if (reader) return { ...counts, phase: 'waiting', detail: reader };
   if (isDeferred)
     return {
       ...counts,
-      step: 'going-back',
+      phase: 'going-back',
       detail: `first finishes its work on data; "shoal stack abort ${stack}" stops it now`,
     };
   if (entry.isKept && status.failure?.service !== name)
-    return { ...counts, ...stepOfKept(view, entry, counts) };
+    return { ...counts, ...phaseOfKept(view, entry, counts) };
   if (!goesBack(entry)) {
     const isFailed = entry.isLeft === true || status.failure?.service === name;
-    return { ...counts, step: isFailed ? 'failed' : action === 'run' ? 'done' : 'unchanged' };
+    return { ...counts, phase: isFailed ? 'failed' : action === 'run' ? 'done' : 'unchanged' };
   }
-  if (status.result !== undefined) return { ...counts, step: 'went-back' };
+  if (status.result !== undefined) return { ...counts, phase: 'went-back' };
   const detail =
     before && state && readiness ? whatIsAwaited(state, readiness) : service && 'is being removed';
-  return detail === undefined ? { ...counts, step: 'went-back' } : { ...counts, step: 'going-back', detail };
+  return detail === undefined
+    ? { ...counts, phase: 'went-back' }
+    : { ...counts, phase: 'going-back', detail };
 }
 
 /** Names the step or job for which the change of a directory waits. */
@@ -188,7 +191,7 @@ function summaryOf(view: StoreView, deployment: Deployment, services: readonly S
   const { status } = deployment;
   if (status.result !== undefined) return summaryOfResult(deployment);
   const detailed = services.filter(({ detail }) => detail !== undefined);
-  const busy = detailed.find(({ step }) => step !== 'waiting') ?? detailed[0];
+  const busy = detailed.find(({ phase }) => phase !== 'waiting') ?? detailed[0];
   const writes = status.files && directoriesOf(view, deployment).some(hasPendingFiles);
   const awaited = busy
     ? `${busy.name}: ${busy.detail}`

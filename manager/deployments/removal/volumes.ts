@@ -49,7 +49,7 @@ function nextStep(
   nowMs: number,
 ): Omit<PendingVolume, 'name'> | undefined {
   const { id, data, operation, outcomes } = volume;
-  // A user with a lost task, as after a failover, stays until that node returns. The step `stop` awaits the other tasks.
+  // A user with a lost task, as after a failover, stays until that node returns. The phase `stop` awaits the other tasks.
   const users = volume.users.some((user) => hasLostTask(view, user)) ? [] : volume.users;
   if (nodes.length + users.length === 0 && data === undefined && operation === undefined) return undefined;
   // A node that has left the swarm does not return, so its folder is given up.

@@ -8,7 +8,7 @@ import { activeOf, isUnplaced, nodeNameOf, type Slot } from '../slots.ts';
 import { isFinishing } from '../steps.ts';
 import { downText, downUntilMs, inMoveUntilMs, taskToKeep } from '../update-progress.ts';
 
-/* What the steps of a reboot wait for. Each function returns the reason, or undefined. */
+/* What the phases of a reboot wait for. Each function returns the reason, or undefined. */
 
 /** Whether the quorum and the services can do without the node now. */
 export function whyNotSpared(view: StoreView, node: Node, nowMs: number): string | undefined {

@@ -1,6 +1,6 @@
 import { ConditionKind, conditionMessage } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
-import type { NodeReboot, RebootStep } from '#proto/types/reboot.ts';
+import type { NodeReboot, RebootPhase } from '#proto/types/reboot.ts';
 import type { Update } from '../../store/changes.ts';
 import { withoutStoredFields } from '../../store/unstored.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -14,10 +14,10 @@ export type Rebooting = Node & { readonly reboot: NodeReboot };
 
 const MINUTE_MS = 60_000;
 /** Containers get 15 minutes to stop, and servers with much hardware need several to boot. */
-const STEP_MS_MAX = 20 * MINUTE_MS;
+const PHASE_MS_MAX = 20 * MINUTE_MS;
 /** Load balancers need a few checks before they use a node again. */
 const SETTLE_MS = 10_000;
-const NEXT: Partial<Record<RebootStep, RebootStep>> = {
+const NEXT: Partial<Record<RebootPhase, RebootPhase>> = {
   queued: 'checking',
   checking: 'leaving',
   leaving: 'restarting',
@@ -35,7 +35,7 @@ export function rebootQueue(view: StoreView): Rebooting[] {
     );
 }
 
-/** Returns what the step of a node waits for; undefined if it is complete. */
+/** Returns what the phase of a node waits for; undefined if it is complete. */
 export function whyRebootWaits(view: StoreView, node: Rebooting, nowMs: number): string | undefined {
   const { step, bootId, sinceMs } = node.reboot;
   if (step === 'queued') return whyLongCached(view, node, nowMs);
@@ -57,19 +57,19 @@ export function whyRebootWaits(view: StoreView, node: Rebooting, nowMs: number):
 }
 
 /** Returns the next write for the first node of the queue; undefined while it waits. A failure ends the whole series. */
-export function nextRebootStep(view: StoreView, nowMs: number): Update | undefined {
+export function nextRebootPhase(view: StoreView, nowMs: number): Update | undefined {
   const [node, ...others] = rebootQueue(view);
   if (node === undefined) return undefined;
   const { reboot } = node;
   const reason = whyRebootWaits(view, node, nowMs);
   if (reason === undefined) {
-    const step = NEXT[reboot.step];
-    return withReboots([[node, step && { ...reboot, step, sinceMs: nowMs }]]);
+    const phase = NEXT[reboot.step];
+    return withReboots([[node, phase && { ...reboot, step: phase, sinceMs: nowMs }]]);
   }
-  const isLate = reboot.step !== 'queued' && nowMs - reboot.sinceMs >= STEP_MS_MAX;
+  const isLate = reboot.step !== 'queued' && nowMs - reboot.sinceMs >= PHASE_MS_MAX;
   const refusal =
     reboot.step === 'restarting' ? conditionMessage(node, ConditionKind.RebootFailed) : undefined;
-  const error = refusal ?? (isLate ? `after ${STEP_MS_MAX / MINUTE_MS} minutes, ${reason}` : undefined);
+  const error = refusal ?? (isLate ? `after ${PHASE_MS_MAX / MINUTE_MS} minutes, ${reason}` : undefined);
   if (error === undefined) return undefined;
   return withReboots([
     [node, { ...reboot, step: 'failed', sinceMs: nowMs, error }],

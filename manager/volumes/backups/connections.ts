@@ -6,7 +6,7 @@ import {
   type StorageRun,
   serverOf,
 } from '#proto/types/volumes/connections.ts';
-import type { OperationStep } from '#proto/types/volumes/steps.ts';
+import type { OperationPhase } from '#proto/types/volumes/phases.ts';
 import { isDone, isOperating, put } from '../../orchestrator/volumes/operations/operation.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -79,7 +79,7 @@ function admit(queue: readonly Entry[], connectionsMax: number): void {
   }
 }
 
-const STEPS_WITH_RESTIC: readonly OperationStep[] = [
+const PHASES_WITH_RESTIC: readonly OperationPhase[] = [
   'prepare',
   'upload',
   'download',
@@ -99,7 +99,7 @@ export function withWaitingAsProgress(
     .filter(isOperating)
     .filter((volume) => {
       const { step, stepAtMs, progressAtMs = stepAtMs, nodeId: workerId } = volume.operation;
-      const usesRestic = workerId === nodeId && STEPS_WITH_RESTIC.includes(step) && !isDone(volume);
+      const usesRestic = workerId === nodeId && PHASES_WITH_RESTIC.includes(step) && !isDone(volume);
       return usesRestic && nowMs - progressAtMs >= EXTENDED_EVERY_MS;
     });
   return {

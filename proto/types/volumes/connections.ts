@@ -1,6 +1,6 @@
 /*
  * The leader shares the connections to a storage server among the runs of restic on all nodes. A run holds its connections only
- * while its process lives, and waits for no other run meanwhile. So volumes that take their steps together cannot block each other.
+ * while its process lives, and waits for no other run meanwhile. So volumes that take their phases together cannot block each other.
  */
 
 /** A run of restic that has connections, or waits for them. */

@@ -6,7 +6,7 @@ import type { LabelMap, Mount } from '../specs.ts';
 import { fullNamesOf } from '../stacks.ts';
 import { expandTemplates } from '../task-template.ts';
 import { mountsNothing } from './driver-options.ts';
-import { STEPS } from './steps.ts';
+import { PHASES } from './phases.ts';
 import type { Volume, VolumeData, VolumeFolder, VolumeOperation, VolumeStamp } from './volume.ts';
 
 /* The rules about volumes that managers and nodes must apply alike. */
@@ -91,7 +91,7 @@ export function isWitness(data: VolumeData | undefined, id: NodeId): boolean {
 
 /** Whether an operation needs the volume's tasks stopped. */
 export function holdsTasks(operation: Pick<VolumeOperation, 'step'> | undefined): boolean {
-  return operation !== undefined && STEPS[operation.step].holdsTasks === true;
+  return operation !== undefined && PHASES[operation.step].holdsTasks === true;
 }
 
 /** Returns a volume's operation, unless that only renews the standby copy: that is routine, and yields to all others. */

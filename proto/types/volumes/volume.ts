@@ -4,8 +4,8 @@ import type { LabelMap } from '../specs.ts';
 import type { VolumeBackup } from './backup-state.ts';
 import type { DatabaseLog, LogBase, LogReplay, LogTarget } from './database-log.ts';
 import type { FirstStart } from './first-start.ts';
+import type { COURSES, Course, StoredPhase } from './phases.ts';
 import type { VolumeStamp, WriteMark } from './stamp.ts';
-import type { COURSES, Course, StoredStep } from './steps.ts';
 
 export type { VolumeBackup, VolumeStamp, WriteMark };
 
@@ -291,7 +291,7 @@ export interface OperationDetails {
 
 type Detail = keyof OperationDetails;
 
-/** A kind of operation in a step of its course, with the details that it needs, those that it may have, and no others. */
+/** A kind of operation in a phase of its course, with the details that it needs, those that it may have, and no others. */
 type Work<Kind, Of extends Course, Needs extends Detail = never, May extends Detail = never> = {
   readonly kind: Kind;
   readonly step: (typeof COURSES)[Of][number];
@@ -343,7 +343,7 @@ export interface OperationControl {
   /** The leader began the operation by itself, and withdraws it when its cause is gone. */
   readonly isAutomatic?: boolean;
   readonly status?: OperationStatus;
-  /** When `status` last changed in this step. */
+  /** When `status` last changed in this phase. */
   readonly progressAtMs?: number;
 }
 
@@ -361,27 +361,27 @@ export interface BackupChoice {
   readonly lossId?: number;
 }
 
-/** How far a node is with a step. */
+/** How far a node is with a phase. */
 export interface OperationStatus {
   readonly operationId: number;
-  readonly step: StoredStep;
+  readonly step: StoredPhase;
   readonly isDone: boolean;
   readonly copiedBytes: number;
   /** 0 while unknown. */
   readonly totalBytes: number;
-  /** The step has failed: the cause and what to do. */
+  /** The phase has failed: the cause and what to do. */
   readonly error?: string;
   /** The backup that was written or restored. */
   readonly backup?: VolumeBackup;
-  /** How long the step has paused the tasks. With `error`, it is present only after an overrun, and is the volume's limit. */
+  /** How long the phase has paused the tasks. With `error`, it is present only after an overrun, and is the volume's limit. */
   readonly pauseMs?: number;
   /** The downloaded files have all writes from before this time. */
   readonly asOfMs?: number;
-  /** The mark of the data that the step has copied. */
+  /** The mark of the data that the phase has copied. */
   readonly mark?: WriteMark;
-  /** The step `load` has found that an earlier task or daemon ended before the restore command did. */
+  /** The phase `load` has found that an earlier task or daemon ended before the restore command did. */
   readonly isInterrupted?: boolean;
-  /** With `error`: the step `replay` has found a gap or damage in the log, and has changed nothing. */
+  /** With `error`: the phase `replay` has found a gap or damage in the log, and has changed nothing. */
   readonly isLogDamaged?: boolean;
   /** See `BackupSubject.hostname`. */
   readonly hostname?: string;

@@ -6,8 +6,8 @@ import type {
   RepositoryCheck,
 } from '#proto/types/volumes/backup-state.ts';
 import type { FirstStart } from '#proto/types/volumes/first-start.ts';
-import type { Course } from '#proto/types/volumes/steps.ts';
-import { COURSES } from '#proto/types/volumes/steps.ts';
+import type { Course } from '#proto/types/volumes/phases.ts';
+import { COURSES } from '#proto/types/volumes/phases.ts';
 import type * as types from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
 import {

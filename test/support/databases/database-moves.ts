@@ -17,16 +17,16 @@ export interface MovesOpts {
 
 const VICTIMS = ['source', 'target', 'leader'] as const;
 /** In the order of a move. `commit`: the managers have recorded the new node. */
-const STEPS: readonly string[] = ['copy', 'stop', 'finish', 'commit'];
+const PHASES: readonly string[] = ['copy', 'stop', 'finish', 'commit'];
 
 interface Move {
   readonly source: string;
   readonly target: string;
-  readonly kill?: { readonly victim: (typeof VICTIMS)[number]; readonly step: string };
+  readonly kill?: { readonly victim: (typeof VICTIMS)[number]; readonly phase: string };
 }
 
 const FIRST_PORT = 8000;
-/** Steps may last only tens of milliseconds. */
+/** Phases may last only tens of milliseconds. */
 const WATCH_EVERY_MS = 20;
 
 /**
@@ -62,16 +62,16 @@ export async function moveDatabases(
   for (const node of names) await setAvailability(cluster, node, 'active');
 }
 
-/** The kills go through the steps in turn, from a random one on, so that eight moves cover all steps. */
+/** The kills go through the phases in turn, from a random one on, so that eight moves cover all phases. */
 function plannedMoves(nodes: readonly string[], count: number, random: Random): Move[] {
   const oneOf = <T>(items: readonly T[]): T => items[randomInt(random, items.length)] as T;
   const moves: Move[] = [];
-  const firstStep = randomInt(random, STEPS.length);
+  const firstPhase = randomInt(random, PHASES.length);
   for (let index = 0; index < count; index++) {
     const source = moves.at(-1)?.target ?? 'm1';
     const target = oneOf(nodes.filter((node) => node !== source));
-    const step = STEPS[(firstStep + Math.floor(index / 2)) % STEPS.length] ?? '';
-    const kill = { victim: oneOf(VICTIMS), step };
+    const phase = PHASES[(firstPhase + Math.floor(index / 2)) % PHASES.length] ?? '';
+    const kill = { victim: oneOf(VICTIMS), phase };
     moves.push({ source, target, ...(index % 2 === 1 && { kill }) });
   }
   return moves;
@@ -87,7 +87,7 @@ async function performMove(
     move.kill?.victim === 'leader' ? await cluster.leader('m1') : move.kill && move[move.kill.victim];
   await Promise.all([
     setAvailability(cluster, move.source, 'drain'),
-    victim !== undefined && killAtStep(cluster, victim, services[0]?.name ?? '', move),
+    victim !== undefined && killAtPhase(cluster, victim, services[0]?.name ?? '', move),
   ]);
   for (const service of services) {
     await waitFor(`${service.name} has moved to ${move.target}`, async () => {
@@ -99,17 +99,17 @@ async function performMove(
   }
 }
 
-/** Kills a daemon as soon as the move is seen at its step or a later one, and starts the daemon again. */
-async function killAtStep(cluster: E2eCluster, victim: string, volume: string, move: Move): Promise<void> {
-  const wanted = STEPS.indexOf(move.kill?.step ?? '');
+/** Kills a daemon as soon as the move is seen at its phase or a later one, and starts the daemon again. */
+async function killAtPhase(cluster: E2eCluster, victim: string, volume: string, move: Move): Promise<void> {
+  const wanted = PHASES.indexOf(move.kill?.phase ?? '');
   let reached = -1;
   await repeatUntil(
     () => reached >= wanted,
     async () => {
       await sleep(WATCH_EVERY_MS);
       const view = await cluster.get<VolumeView>('m1', `/shoal/volumes/${volume}`).catch(() => undefined);
-      const step = view?.Node === move.target ? 'commit' : view?.Operation?.Step;
-      reached = STEPS.indexOf(step ?? '');
+      const phase = view?.Node === move.target ? 'commit' : view?.Operation?.Step;
+      reached = PHASES.indexOf(phase ?? '');
     },
   );
   await cluster.kill(victim);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type BackupModules, backupRunners } from '#agent/volumes/backup/back-up.ts';
 import { Repositories, type RepositoriesModules } from '#agent/volumes/backup/repositories.ts';
 import { restoreRunner } from '#agent/volumes/backup/restore.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
+import type { PhaseJob } from '#agent/volumes/phase-runner.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -43,7 +43,7 @@ export class BackupLab implements AsyncDisposable {
   }
 
   /** Returns a job with a new staging folder. */
-  job(settings: LabelMap = LIVE): StepJob {
+  job(settings: LabelMap = LIVE): PhaseJob {
     const workPath = mkdtempSync(join(this.folder, 'work-'));
     return {
       volume: { id: 'data', users: [], settings },
@@ -71,11 +71,11 @@ export class BackupLab implements AsyncDisposable {
     return (await this.runners().upload(this.job({ ...LIVE, ...settings }))).backup;
   }
 
-  async restore(job: StepJob): Promise<VolumeBackup | undefined> {
+  async restore(job: PhaseJob): Promise<VolumeBackup | undefined> {
     return (await this.download(job)).backup;
   }
 
-  download(job: StepJob): ReturnType<ReturnType<typeof restoreRunner>> {
+  download(job: PhaseJob): ReturnType<ReturnType<typeof restoreRunner>> {
     const accessOf = (): Promise<RepositoryAccess> => Promise.resolve(this.access);
     const modules = { repositories: this.repositories, accessOf, hostname: 'w1', clock: systemClock };
     return restoreRunner(modules)(job);

@@ -20,14 +20,14 @@ export function dataOf(generation: number, overrides: Partial<VolumeData> = {}):
 /** By default this node does the work, and the result is generation 2. */
 export function operationOf(
   kind: AssignedOperation['kind'],
-  step: AssignedOperation['step'],
+  phase: AssignedOperation['step'],
   overrides: Partial<AssignedOperation> = {},
 ): AssignedOperation {
   const times = { startedAtMs: 0, stepAtMs: 0 };
   return {
     id: 1,
     kind,
-    step,
+    step: phase,
     nodeId: SELF.nodeId,
     stamp: stampOf(2),
     reason: '',

@@ -15,15 +15,15 @@ import { RoomWatch } from '../../../core/linux/files/room-watch.ts';
 import { syncFileSystem } from '../../../core/linux/sys.ts';
 import { type Repositories, repeatAfterPrune } from '../../backup/repositories.ts';
 import type { VolumeDisk } from '../../disk.ts';
-import type { StepJob, StepResult, StepRunner } from '../../step-runner.ts';
+import type { PhaseJob, PhaseResult, PhaseRunner } from '../../phase-runner.ts';
 import { segmentsIn } from '../postgres/segments.ts';
 import { LogDamageError, type ReplayLog } from '../replay/replay-log.ts';
 
-/* The steps of a restore that applies the archived log of a database to its backup. */
+/* The phases of a restore that applies the archived log of a database to its backup. */
 
 export interface RollForwardModules {
-  /** The runner of the step `download`. */
-  readonly download: StepRunner;
+  /** The runner of the phase `download`. */
+  readonly download: PhaseRunner;
   readonly repositories: Pick<Repositories, 'list' | 'restore'>;
   readonly accessOf: (volume: string, signal: AbortSignal) => Promise<RepositoryAccess>;
   readonly replay: ReplayLog;
@@ -43,12 +43,12 @@ interface FetchedLog {
 
 export function rollForwardRunners(
   modules: RollForwardModules,
-): Record<'download-base' | 'roll-forward', StepRunner> {
+): Record<'download-base' | 'roll-forward', PhaseRunner> {
   return {
-    // Once the managers may have gone on to the next step, the files are never fetched again.
+    // Once the managers may have gone on to the next phase, the files are never fetched again.
     'download-base': (job) => once(join(job.workPath, 'backup.json'), () => modules.download(job)),
     async 'roll-forward'(job) {
-      const downloaded = await once<StepResult>(join(job.workPath, 'backup.json'), () =>
+      const downloaded = await once<PhaseResult>(join(job.workPath, 'backup.json'), () =>
         Promise.reject(refused(`the downloaded backup of volume ${job.volume.id} is gone: restore it again`)),
       );
       if (job.operation.logTarget?.database !== job.volume.id) return downloaded;
@@ -70,7 +70,7 @@ async function once<Result>(path: string, work: () => Promise<Result>): Promise<
 
 /** Returns the time before which the files have all commits; undefined if no log continues the backup. */
 async function rollForward(
-  job: StepJob,
+  job: PhaseJob,
   backupId: string | undefined,
   modules: RollForwardModules,
 ): Promise<number | undefined> {
@@ -104,7 +104,7 @@ async function rollForward(
 
 /** Takes the image that has written the backup. If that is gone, the service's present one may have the same major version. */
 async function imageFor(
-  { operation, signal }: StepJob,
+  { operation, signal }: PhaseJob,
   base: LogBase,
   { fetchImage }: RollForwardModules,
 ): Promise<TaskImage> {
@@ -126,7 +126,7 @@ async function imageFor(
 
 /** Lists the repository anew for each attempt, because an upload replaces the snapshot of its batch. */
 async function fetchLog(
-  job: StepJob,
+  job: PhaseJob,
   backupId: string | undefined,
   folder: string,
   { repositories, accessOf }: RollForwardModules,
@@ -166,7 +166,7 @@ function batchesFor(
 
 /** Returns the staging directories of the restore by the names that the volumes had in the backup. */
 function foldersOf(
-  { operation }: StepJob,
+  { operation }: PhaseJob,
   { mounts }: LogBase,
   { assignedVolume, disk }: RollForwardModules,
 ): Map<string, string> {

@@ -41,10 +41,10 @@ export async function restoreVolumes(client: EngineClient, restoration: Restorat
   process.exitCode = undefined;
 }
 
-async function awaitRestores(client: EngineClient, orStep?: 'load'): Promise<void> {
+async function awaitRestores(client: EngineClient, orPhase?: 'load'): Promise<void> {
   for (const { Name, Operation } of await readVolumes(client))
     if (Operation?.Kind === 'restore')
-      await waitForEnd(client, { Volume: Name, OperationID: Operation.ID, Together: [] }, orStep);
+      await waitForEnd(client, { Volume: Name, OperationID: Operation.ID, Together: [] }, orPhase);
 }
 
 /** Returns the data that backups never have. Throws for services that wait for the folder of a former node. */

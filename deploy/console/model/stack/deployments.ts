@@ -1,6 +1,6 @@
 import type { ProblemView, StatusView } from '#proto/api/observing.ts';
 import type { DeploymentStatusView, DeploymentView } from '#proto/api/stacks.ts';
-import type { DeploymentStage, ServiceStep } from '#proto/types/deployment.ts';
+import type { DeploymentStage, ServicePhase } from '#proto/types/deployment.ts';
 import { counted, durationText, relativeText } from '../format.ts';
 import { stacksOf } from '../overview/summary.ts';
 import type { State, Tone } from '../tones.ts';
@@ -15,7 +15,7 @@ const STAGES: Readonly<Record<DeploymentStage, string>> = {
   'going-back': 'Roll back',
 };
 
-export const STEP_STATES: Readonly<Record<ServiceStep, State>> = {
+export const PHASE_STATES: Readonly<Record<ServicePhase, State>> = {
   unchanged: { tone: 'neutral', text: 'unchanged' },
   waiting: { tone: 'neutral', text: 'waiting' },
   fetching: { tone: 'busy', text: 'fetching' },
@@ -109,7 +109,7 @@ export function problemsOf(stack: string, problems: readonly ProblemView[]): Pro
 
 /** Returns what an abort would undo at this moment, as the lines of a plan. */
 export function abortLines({ Deployment, Services, JobsRun }: DeploymentStatusView): string[] {
-  const untouched: readonly ServiceStep[] = ['unchanged', 'waiting', 'fetching'];
+  const untouched: readonly ServicePhase[] = ['unchanged', 'waiting', 'fetching'];
   const begun = Services.filter(({ Name, Step }) => !untouched.includes(Step) && !JobsRun.includes(Name));
   const lines = [
     ...begun.map(({ Name }) => `  ${Name}: is rolled back; if it is new and has no data, it is removed`),

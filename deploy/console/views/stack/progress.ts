@@ -2,7 +2,7 @@ import { h } from 'preact';
 import type { DeploymentStatusView, ServiceProgressView } from '#proto/api/stacks.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
 import { objectHref } from '../../model/address.ts';
-import { STEP_STATES, stagesOf } from '../../model/stack/deployments.ts';
+import { PHASE_STATES, stagesOf } from '../../model/stack/deployments.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Card } from '../../parts/card.ts';
 import { type Content, html } from '../../parts/html.ts';
@@ -45,15 +45,15 @@ export function Progress({ progress }: { readonly progress: DeploymentStatusView
     ({ label, tone, isCurrent }) =>
       html`<li key=${label} class="tone-${tone}" aria-current=${isCurrent ? 'step' : undefined}>${icon(tone)}${label}</li>`,
   );
-  const steps = progress.Services.filter(({ Step }) => Step !== 'unchanged').map(stepItem);
+  const phases = progress.Services.filter(({ Step }) => Step !== 'unchanged').map(phaseItem);
   return html`
     <ol class="stages" aria-label="Stages">${stages}</ol>
     <p class="muted" role="status">${progress.Summary}</p>
-    <ul class="steps" aria-label="Progress of the services">${steps}</ul>`;
+    <ul class="steps" aria-label="Progress of the services">${phases}</ul>`;
 }
 
-function stepItem({ Name, Step, Ready, Desired, Detail }: ServiceProgressView): Content {
-  const state = STEP_STATES[Step];
+function phaseItem({ Name, Step, Ready, Desired, Detail }: ServiceProgressView): Content {
+  const state = PHASE_STATES[Step];
   const isCounted = Desired > 0 && Step !== 'waiting' && Step !== 'fetching';
   const meter = {
     label: `Ready tasks of ${Name}`,

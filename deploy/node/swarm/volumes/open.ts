@@ -12,15 +12,15 @@ import { Loads } from '#agent/volumes/backup/loads.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import type { LogArchives } from '#agent/volumes/database/archive/log-archives.ts';
 import { ChainFolders } from '#agent/volumes/database/follower/chain-folders.ts';
-import { failoverRunners } from '#agent/volumes/database/replay/failover-steps.ts';
+import { failoverRunners } from '#agent/volumes/database/replay/failover-phases.ts';
 import { engineSources } from '#agent/volumes/database/source/engine-sources.ts';
 import { LogSources } from '#agent/volumes/database/source/log-sources.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import type { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import { Pauses, type PausesModules } from '#agent/volumes/pauses.ts';
+import type { PhaseModules, PhaseRunners } from '#agent/volumes/phase-run.ts';
 import { boundContainersOf } from '#agent/volumes/plan/command-task.ts';
-import type { StepModules, StepRunners } from '#agent/volumes/step-run.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -85,7 +85,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   const { followers, archives, driver } = stack.use(openFollowers(shared));
   const fetchImage = imageFetcherOf(opts, machine);
   const assignedVolume = (name: string): AssignedVolume | undefined => volumes.assigned?.volumes.get(name);
-  const runners: StepRunners = {
+  const runners: PhaseRunners = {
     ...backupRunners(backups),
     receive: transfer.move,
     'receive-rest': transfer.move,
@@ -122,7 +122,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   return { volumes, gate, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
-function imageFetcherOf({ executor }: VolumesOpts, { images }: Machine): StepModules['fetchImage'] {
+function imageFetcherOf({ executor }: VolumesOpts, { images }: Machine): PhaseModules['fetchImage'] {
   return async ({ image, registryAuth }, signal) => {
     if (executor === 'container') await images.ensure(image, registryAuth, signal);
   };

@@ -3,7 +3,7 @@ import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import { restoreRunner, withAsides } from '#agent/volumes/backup/restore.ts';
 import { type RollForwardModules, rollForwardRunners } from '#agent/volumes/database/archive/roll-forward.ts';
 import type { EngineDisk } from '#agent/volumes/engine-disk.ts';
-import type { StepRunners } from '#agent/volumes/step-run.ts';
+import type { PhaseRunners } from '#agent/volumes/phase-run.ts';
 
 interface Modules
   extends BackupModules,
@@ -14,7 +14,7 @@ interface Modules
 
 export function restoreRunners(
   modules: Modules,
-): Pick<StepRunners, 'download' | 'download-base' | 'roll-forward'> {
+): Pick<PhaseRunners, 'download' | 'download-base' | 'roll-forward'> {
   const download = restoreRunner(modules);
   return { download: withAsides(download, modules), ...rollForwardRunners({ ...modules, download }) };
 }

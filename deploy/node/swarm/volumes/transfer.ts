@@ -2,7 +2,7 @@ import { statfs } from 'node:fs/promises';
 import { spaceAboveDiskFull } from '#agent/core/linux/files/disk-space.ts';
 import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { PausedPasses } from '#agent/volumes/pauses.ts';
-import type { StepRunner } from '#agent/volumes/step-runner.ts';
+import type { PhaseRunner } from '#agent/volumes/phase-runner.ts';
 import type { TransferModules, TransferOpts } from '#agent/volumes/transfer/modules.ts';
 import { TransferHelpers } from '#agent/volumes/transfer/modules.ts';
 import { localCopyRunner, moveRunner, pausedPasses, standbyRunner } from '#agent/volumes/transfer/runners.ts';
@@ -20,9 +20,9 @@ interface Modules extends Pick<TransferModules, 'clock' | 'log'> {
 
 /** The runners that copy volumes. */
 interface Transfer extends Disposable {
-  readonly move: StepRunner;
-  readonly standby: StepRunner;
-  readonly localCopy: StepRunner;
+  readonly move: PhaseRunner;
+  readonly standby: PhaseRunner;
+  readonly localCopy: PhaseRunner;
   readonly passes: PausedPasses;
 }
 

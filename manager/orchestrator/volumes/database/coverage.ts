@@ -66,7 +66,7 @@ export function hasOtherWriters(view: StoreView, volume: Volume): boolean {
   return volume.standby?.writers?.some((id) => id !== serverId) ?? true;
 }
 
-/** Returns the replay for each of the volumes that fail over together. All take the step if one has a log. */
+/** Returns the replay for each of the volumes that fail over together. All take the phase if one has a log. */
 export function replaysOf(view: StoreView, volumes: readonly Volume[]): Map<string, LogReplay> {
   const own = volumes.flatMap((volume): LogReplay[] => {
     const chainId = standbyChainOf(volume)?.id;

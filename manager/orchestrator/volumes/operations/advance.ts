@@ -1,7 +1,7 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { nextPhaseOf } from '#proto/types/volumes/phases.ts';
 import { recordAfter } from '#proto/types/volumes/series.ts';
-import { nextStepOf } from '#proto/types/volumes/steps.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../../store/changes.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -15,7 +15,7 @@ import { committed } from './commit.ts';
 import { deadlineOf, endingOf } from './endings.ts';
 import { groupOf } from './group.ts';
 import {
-  atNextStep,
+  atNextPhase,
   isDone,
   isOperating,
   type Operating,
@@ -29,8 +29,8 @@ import { afterRemoval } from './remove.ts';
 import { assignedTasksOf, mayStopAtMs, writersOf } from './stop.ts';
 
 /**
- * Takes operations on volumes from step to step, and ends them. Every step is stored, so a new leader continues.
- * proto/types/volumes/steps.ts has the steps of each kind, and loads.ts the step `load`.
+ * Takes operations on volumes from phase to phase, and ends them. Every phase is stored, so a new leader continues.
+ * proto/types/volumes/phases.ts has the phases of each kind, and loads.ts the phase `load`.
  *
  * Until the commit, `data` is untouched, so after any failure the tasks start where they ran before.
  */
@@ -42,7 +42,7 @@ export const volumeOperationController: Controller = {
     const plans: Plan[] = [];
     for (const volume of volumesInScope(view, context.scope).filter(isOperating)) {
       if (planned.has(volume.id) || volume.operation.step === 'load') continue;
-      const peers = peersInStep(view, volume);
+      const peers = peersInPhase(view, volume);
       for (const { id } of peers) planned.add(id);
       plans.push(planOperation(pass, peers));
     }
@@ -56,10 +56,10 @@ interface Pass extends OperationContext {
   readonly stopped: Set<ServiceId>;
 }
 
-/** Volumes that are in the same step of one operation. Never empty. */
+/** Volumes that are in the same phase of one operation. Never empty. */
 type Peers = readonly Operating[];
 
-function peersInStep(view: StoreView, volume: Operating): Peers {
+function peersInPhase(view: StoreView, volume: Operating): Peers {
   const { step } = volume.operation;
   if (step === 'upload') return [volume];
   return peersOf(view, volume).filter(({ operation }) => operation.step === step);
@@ -72,10 +72,10 @@ function planOperation(pass: Pass, peers: Peers): Plan {
   const deadline = waitUntil(Math.min(...peers.map((volume) => deadlineOf(pass.view, volume))));
   if (operation.step === 'stop') return joinPlans([planStop(pass, peers), deadline]);
   if (!peers.every(isDone)) return deadline;
-  return nextStepOf(operation) === 'stop' ? maybeStop(pass, peers) : indivisible(afterStep(pass, peers));
+  return nextPhaseOf(operation) === 'stop' ? maybeStop(pass, peers) : indivisible(afterPhase(pass, peers));
 }
 
-/** Enters the step `stop` when the services can spare the tasks. */
+/** Enters the phase `stop` when the services can spare the tasks. */
 function maybeStop(pass: Pass, peers: Peers): Plan {
   const { view, nowMs, stopped } = pass;
   const tasks = assignedTasksOf(view, peers);
@@ -87,14 +87,14 @@ function maybeStop(pass: Pass, peers: Peers): Plan {
     stopped.add(service.id);
     for (const other of peerStatesOf(view, service)) stopped.add(other.service.id);
   }
-  return indivisible([...afterStep(pass, peers), ...stopTasks(view, peers)]);
+  return indivisible([...afterPhase(pass, peers), ...stopTasks(view, peers)]);
 }
 
 function planStop(pass: Pass, peers: Peers): Plan {
   const { view } = pass;
   const stops = stopTasks(view, peers);
   if (writersOf(view, peers).length > 0) return { changes: stops };
-  return indivisible([...stops, ...afterStep(pass, peers)]);
+  return indivisible([...stops, ...afterPhase(pass, peers)]);
 }
 
 /** Also asks tasks on nodes that are down, so that they stop if their node returns. */
@@ -104,10 +104,10 @@ function stopTasks(view: StoreView, peers: Peers): Change[] {
     .map(({ task }) => ({ kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown }));
 }
 
-/** Returns the changes that follow when all peers have done their step. */
-function afterStep(pass: Pass, peers: Peers): Change[] {
+/** Returns the changes that follow when all peers have done their phase. */
+function afterPhase(pass: Pass, peers: Peers): Change[] {
   const { operation } = peers[0] as Operating;
-  if (nextStepOf(operation) !== undefined)
+  if (nextPhaseOf(operation) !== undefined)
     return peers
       .map((volume) => ({ ...volume, operation: continued(volume.operation, pass.nowMs) }))
       .map((row) => put(withClosedChain(withPause(pass.view, row, peers))));
@@ -124,11 +124,11 @@ function withClosedChain(row: VolumeRow): VolumeRow {
 
 function continued(operation: VolumeOperation, nowMs: number): VolumeOperation {
   const { status, stepAtMs } = operation;
-  const next = atNextStep(operation, nowMs);
+  const next = atNextPhase(operation, nowMs);
   // The commit records the backup of a restore, and how far a replay has come.
   if (next.kind === 'restore' || next.replay) return { ...next, ...(status && { status }) };
   if (next.step !== 'replicate') return next;
-  // The pause has begun after its step, so the copy has all writes from before that step.
+  // The pause has begun after its phase, so the copy has all writes from before that phase.
   const standby = {
     ...next.standby,
     atMs: stepAtMs,
@@ -138,7 +138,7 @@ function continued(operation: VolumeOperation, nowMs: number): VolumeOperation {
   return { ...next, nodeId: standby.nodeId, standby };
 }
 
-/** Returns the row after the last step. */
+/** Returns the row after the last phase. */
 function completed({ view, nowMs }: Pass, volume: Operating): VolumeRow {
   const { operation } = volume;
   const { backup, mark } = operation.status ?? {};

@@ -52,7 +52,7 @@ export function hasLiveData(view: StoreView, volume: Volume): boolean {
   return hasData(volume) && dataLossOf(view, volume.data.nodeId) === undefined;
 }
 
-/** Returns the volumes that go through the steps of an operation together with this one, including itself. */
+/** Returns the volumes that go through the phases of an operation together with this one, including itself. */
 export function peersOf(view: StoreView, volume: Operating): Operating[] {
   const { id, kind, nodeId, isAutomatic, group, pausesWith } = volume.operation;
   if (kind === 'restore' && group !== undefined)
@@ -201,12 +201,12 @@ export function startReplacement(
     const first =
       kind === 'reset'
         ? ({ kind, step: 'stop' } as const)
-        : { ...firstStepOfRestore({ volume: volume.id }, targets.get(volume.id)), ...asGroup(volumes) };
+        : { ...firstPhaseOfRestore({ volume: volume.id }, targets.get(volume.id)), ...asGroup(volumes) };
     return put(begun(volume, { ...common, ...first, stamp: replacingStampOf(volume.data) }, nowMs));
   });
 }
 
-export function firstStepOfRestore(
+export function firstPhaseOfRestore(
   restoreFrom: BackupChoice,
   logTarget: LogTarget | undefined,
 ): OperationWork {

@@ -2,13 +2,13 @@ import { assert } from '#proto/base/assert.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { chainOf } from '#proto/types/volumes/database-log.ts';
 import { snapshotMsOfLoss } from '#proto/types/volumes/losses.ts';
+import { nextPhaseOf } from '#proto/types/volumes/phases.ts';
 import {
   EARLIER_REWINDS_MAX,
   formerAsOfMs,
   rewindsOf,
   snapshotMsOf,
 } from '#proto/types/volumes/replacements.ts';
-import { nextStepOf } from '#proto/types/volumes/steps.ts';
 import type {
   OperationBase,
   PendingLoad,
@@ -64,7 +64,7 @@ function firstStartOf({ firstStart, operation: { kind } }: Operating): Pick<Volu
   return isLost ? { firstStart: { ...firstStart, state: 'lost' } } : {};
 }
 
-/** Returns the step `load` of a restore. It admits no task yet. */
+/** Returns the phase `load` of a restore. It admits no task yet. */
 export function loadOf(
   { id, nodeId, stamp, reason, startedAtMs }: Omit<OperationBase, 'stepAtMs'>,
   { from }: PendingLoad,
@@ -81,7 +81,7 @@ function nextDataOf({ data, operation }: Operating): VolumeData {
     before.uid !== stamp.uid || before.generation <= stamp.generation,
     'a commit never returns to an earlier generation',
   );
-  assert(nextStepOf(operation) === undefined, 'a commit follows the last step');
+  assert(nextPhaseOf(operation) === undefined, 'a commit follows the last phase');
   return {
     stamp,
     nodeId,

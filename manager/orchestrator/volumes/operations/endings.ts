@@ -1,8 +1,8 @@
 import { MINUTE_MS, NS_PER_MS } from '#proto/base/duration.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import { holdsTasks, isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { reasonToHandOver, whyRejoined } from './absences.ts';
@@ -31,7 +31,7 @@ import { whyUnsuitable } from './target.ts';
 /** How long a task may take to stop, apart from its grace period. */
 const STOP_MS_MAX = LIMITS.releaseWaitMsMax + 2 * MINUTE_MS;
 
-/** Returns the rows whose operation ends now without success. `peers` are in the same step of one operation. */
+/** Returns the rows whose operation ends now without success. `peers` are in the same phase of one operation. */
 export function endingOf(
   view: StoreView,
   peers: readonly Operating[],
@@ -119,7 +119,7 @@ function whyMoveIsOutdated(
 function errorOf(view: StoreView, volume: Operating, nowMs: number): string | undefined {
   const { status, nodeId, step } = volume.operation;
   if (status?.error !== undefined) return status.error;
-  if (isDone(volume) && STEPS[step].isFinal) return undefined;
+  if (isDone(volume) && PHASES[step].isFinal) return undefined;
   return (
     // A disk that is only read-only may still give a backup.
     (step === 'upload' ? lossOf : dataLossOf)(view, nodeId) ??
@@ -161,11 +161,11 @@ function conflictOf(view: StoreView, volume: Operating): string | undefined {
   return isDone(volume) ? undefined : lossOf(view, data.nodeId);
 }
 
-/** Returns when the current step fails unless it makes progress; Infinity if it is done. */
+/** Returns when the current phase fails unless it makes progress; Infinity if it is done. */
 export function deadlineOf(view: StoreView, volume: Operating): number {
   const { step, stepAtMs, progressAtMs = stepAtMs } = volume.operation;
   if (step !== 'stop')
-    return isDone(volume) ? Number.POSITIVE_INFINITY : progressAtMs + STEPS[step].silenceMinutes * MINUTE_MS;
+    return isDone(volume) ? Number.POSITIVE_INFINITY : progressAtMs + PHASES[step].silenceMinutes * MINUTE_MS;
   const graces = writersOf(view, [volume]).map(({ serviceId, specVersion }) => {
     const container = view.revision(serviceId, specVersion)?.task.container;
     return (container?.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS) / NS_PER_MS;
@@ -176,7 +176,7 @@ export function deadlineOf(view: StoreView, volume: Operating): number {
 function timeoutOf(view: StoreView, volume: Operating): string {
   const { step, nodeId } = volume.operation;
   if (step !== 'stop')
-    return `node ${nodeNameOf(view.nodes, nodeId)} has reported no progress in the step ${STEPS[step].stored} for ${STEPS[step].silenceMinutes} minutes: see the log of its daemon`;
+    return `node ${nodeNameOf(view.nodes, nodeId)} has reported no progress in the step ${PHASES[step].stored} for ${PHASES[step].silenceMinutes} minutes: see the log of its daemon`;
   const ids = writersOf(view, [volume]).map(({ task }) => task.id);
   return `task ${ids.join(', ')} has not stopped in time: see "docker service ps" and the log of its node's daemon`;
 }

@@ -1,7 +1,7 @@
 import { sameValue } from '#proto/types/same-value.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import type { OperationBase, PendingLoad, Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { Controller, Plan } from '../../controller.ts';
@@ -35,7 +35,7 @@ type Pending = Placed & { readonly data: { readonly pendingLoad: PendingLoad } }
 type Loading = Pending & Operating;
 
 /**
- * Runs the step `load` of restores, for all restored volumes that share tasks at once. Only the node can tell whether a load was
+ * Runs the phase `load` of restores, for all restored volumes that share tasks at once. Only the node can tell whether a load was
  * interrupted: managers that were restored from a backup do not know that it has succeeded since.
  */
 export const loadController: Controller = {
@@ -115,7 +115,7 @@ function errorOf({ view, nowMs }: Pass, volume: Loading): string | undefined {
   if (status?.isInterrupted && volume.data.pendingLoad.interruptions + 1 >= ATTEMPTS_MAX)
     return `its task or daemon has ended during each of ${ATTEMPTS_MAX} attempts to load the dump: see "docker service ps" and the task's log`;
   if (nowMs < deadlineOf(view, volume)) return undefined;
-  return `its dump is not loaded after ${STEPS.load.silenceMinutes} minutes: ${whyLoadWaits(view, volume) ?? "see the task's log"}`;
+  return `its dump is not loaded after ${PHASES.load.silenceMinutes} minutes: ${whyLoadWaits(view, volume) ?? "see the task's log"}`;
 }
 
 /** Returns undefined if the operation names the right tasks already. */

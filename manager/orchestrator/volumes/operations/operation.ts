@@ -4,7 +4,7 @@ import type { Stored } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import { nextStepOf, STEPS } from '#proto/types/volumes/steps.ts';
+import { nextPhaseOf, PHASES } from '#proto/types/volumes/phases.ts';
 import type {
   OperationBase,
   OperationControl,
@@ -24,7 +24,7 @@ import type { ChangeOf } from '../../../store/changes.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { rowOf } from '../records.ts';
 
-/* The changes of a volume's row when an operation begins, reaches another step, and ends. */
+/* The changes of a volume's row when an operation begins, reaches another phase, and ends. */
 
 export type VolumeRow = Omit<Volume, keyof Stored>;
 export type PutVolume = ChangeOf<'putVolume'>;
@@ -35,7 +35,7 @@ export interface OperationContext {
   readonly usage: CountedNodes;
 }
 
-/** An operation without the fields that change from step to step. */
+/** An operation without the fields that change from phase to phase. */
 export type NewOperation = Omit<OperationBase, 'startedAtMs' | 'stepAtMs'> &
   Pick<OperationControl, 'isAutomatic' | 'isForced'> &
   OperationWork;
@@ -89,14 +89,14 @@ export function begun(volume: VolumeRow, operation: NewOperation, nowMs: number)
   return { ...volume, operation: { ...operation, startedAtMs: nowMs, stepAtMs: nowMs } };
 }
 
-export function atNextStep<Operation extends VolumeOperation>(
+export function atNextPhase<Operation extends VolumeOperation>(
   operation: Operation,
   nowMs: number,
 ): Operation {
   const { status: _, progressAtMs: _progress, ...kept } = operation;
-  const step = nextStepOf(operation);
-  assert(step !== undefined, 'an operation does not go on after its last step');
-  return { ...kept, step, stepAtMs: nowMs } as Operation;
+  const phase = nextPhaseOf(operation);
+  assert(phase !== undefined, 'an operation does not go on after its last phase');
+  return { ...kept, step: phase, stepAtMs: nowMs } as Operation;
 }
 
 /** Returns the operation with a node's report. A report that is outdated or repeated returns the same object. */
@@ -105,14 +105,14 @@ export function withStatus(
   status: OperationStatus,
   nowMs: number,
 ): VolumeOperation {
-  const isCurrent = status.operationId === operation.id && status.step === STEPS[operation.step].stored;
+  const isCurrent = status.operationId === operation.id && status.step === PHASES[operation.step].stored;
   if (!isCurrent || sameValue(status, operation.status)) return operation;
   return { ...operation, status, progressAtMs: nowMs };
 }
 
-/** Whether the operation's node has done the current step. */
+/** Whether the operation's node has done the current phase. */
 export function isDone({ operation: { id, step, status } }: Operating): boolean {
-  return status?.isDone === true && status.operationId === id && status.step === STEPS[step].stored;
+  return status?.isDone === true && status.operationId === id && status.step === PHASES[step].stored;
 }
 
 export function outcomeOf({ outcomes }: VolumeRow, kind: OperationKind): VolumeOutcome | undefined {

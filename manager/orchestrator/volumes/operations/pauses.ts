@@ -7,7 +7,7 @@ import { type Operating, outcomeOf, settingLabelsOf, settingsOfVolume, type Volu
 
 const BACKOFF = { firstMs: 5 * MINUTE_MS, factor: 4, msMax: 6 * HOUR_MS };
 
-/** Returns a volume's next row with the pause that its node has reported for `peers`, whose step ends. */
+/** Returns a volume's next row with the pause that its node has reported for `peers`, whose phase ends. */
 export function withPause(view: StoreView, row: VolumeRow, peers: readonly Operating[]): VolumeRow {
   const own = peers.find(({ id }) => id === row.id)?.operation;
   if (own?.step !== 'pause') return row;

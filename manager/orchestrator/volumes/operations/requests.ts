@@ -1,8 +1,8 @@
 import { assert } from '#proto/base/assert.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
@@ -260,7 +260,7 @@ export function cancelOperation(
   const volume = findVolume(view, name);
   if (!isOperating(volume)) throw refused(`volume ${name} has no operation in progress`);
   const { id, step, nodeId } = volume.operation;
-  if (STEPS[step].work === 'delete')
+  if (PHASES[step].work === 'delete')
     checkFor('cancel the removal of', name)(`node ${nodeNameOf(view.nodes, nodeId)} is already deleting it`);
   const changes = peersOf(view, volume).map(({ operation: { isAutomatic: _, ...operation }, ...peer }) => {
     // Without `isAutomatic` in its outcome, a scheduled backup is not retried before its next time.

@@ -9,7 +9,7 @@ import type { BackupChoice, Volume, WriteLoss } from '#proto/types/volumes/volum
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { uidPrefixOf } from '../unused.ts';
-import { asGroup, firstStepOfRestore, peersOf, whyNoRepository } from './begin.ts';
+import { asGroup, firstPhaseOfRestore, peersOf, whyNoRepository } from './begin.ts';
 import { groupOf } from './group.ts';
 import { findLoss } from './losses.ts';
 import { lossOf, whyNoTarget } from './nodes.ts';
@@ -70,7 +70,7 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
     const stamp = volume.data ? replacingStampOf(volume.data) : first;
     return begun(
       volume,
-      { ...common, nodeId, stamp, ...firstStepOfRestore(restoreFrom, logTargetOf(item, items)) },
+      { ...common, nodeId, stamp, ...firstPhaseOfRestore(restoreFrom, logTargetOf(item, items)) },
       context.nowMs,
     );
   });
@@ -93,7 +93,7 @@ function withoutBackup(
     : volume;
 }
 
-/** All volumes of a restore take the same steps. */
+/** All volumes of a restore take the same phases. */
 function logTargetOf({ logTarget }: RestoreItem, items: readonly RestoreItem[]): LogTarget | undefined {
   if (logTarget === undefined) return items.some((each) => each.logTarget) ? {} : undefined;
   const database = items.find(({ volume }) => volume === logTarget.database);

@@ -2,7 +2,7 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import { nextStepOf } from '#proto/types/volumes/steps.ts';
+import { nextPhaseOf } from '#proto/types/volumes/phases.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -61,7 +61,7 @@ export function mayStopAtMs(view: StoreView, volumes: readonly Operating[], nowM
 
 /** Whether an operation is ready to stop its tasks. A change of a service without the volume may let it. */
 export function awaitsStop(volume: Volume): volume is Operating {
-  return isOperating(volume) && nextStepOf(volume.operation) === 'stop' && isDone(volume);
+  return isOperating(volume) && nextPhaseOf(volume.operation) === 'stop' && isDone(volume);
 }
 
 interface StopWait {

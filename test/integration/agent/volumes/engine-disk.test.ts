@@ -7,7 +7,7 @@ import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { mount, syncFileSystem } from '#agent/core/linux/sys.ts';
 import { withAsides } from '#agent/volumes/backup/restore.ts';
 import type { VolumeDisk } from '#agent/volumes/disk.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
+import type { PhaseJob } from '#agent/volumes/phase-runner.ts';
 import { LosingDisk } from '#test/support/power-loss.ts';
 import { stampOf } from '#test/support/volumes/assigned-volumes.ts';
 import { type DiskFixture, volumeDiskSuite } from '../../../conformance/agent/volume-disk-suite.ts';
@@ -205,7 +205,7 @@ async function stageWithoutRoom(disk: VolumeDisk, choice = {}): Promise<string> 
   write(disk.dataPath('db'), 'old');
   await disk.setAside('db', { generation: 1, sinceMs: 5 });
   const asidePath = disk.dataPath('db.aside-1');
-  const localCopy = async ({ stagingPath }: StepJob): Promise<never> => {
+  const localCopy = async ({ stagingPath }: PhaseJob): Promise<never> => {
     write(stagingPath, 'ol');
     throw new Error('no room');
   };
@@ -214,7 +214,7 @@ async function stageWithoutRoom(disk: VolumeDisk, choice = {}): Promise<string> 
     volume: { id: 'db' },
     operation: { restoreFrom: { volume: 'db', asidePath, ...choice } },
     signal: new AbortController().signal,
-  } as StepJob;
+  } as PhaseJob;
   await disk.completeStaging('db', {
     ...STAGING,
     ...(await withAsides(localCopy, { disk, localCopy })(job)),

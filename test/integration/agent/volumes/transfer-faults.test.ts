@@ -30,11 +30,11 @@ function processesAt(folder: string): number[] {
   });
 }
 
-/** Advances a clock in steps, between which real processes can work, until the step has failed. Returns its error. */
+/** Advances a clock in steps, between which real processes can work, until the phase has failed. Returns its error. */
 async function failureOver(clock: VirtualClock, stepMs: number, running: Promise<void>): Promise<Error> {
   let failure: Error | undefined;
   running.catch((error: unknown) => (failure = error as Error));
-  return await waitFor('the step fails', async () => {
+  return await waitFor('the phase fails', async () => {
     await clock.advance(stepMs);
     return failure;
   });
@@ -92,7 +92,7 @@ releaseTest('target that cannot store an attribute: the copy fails instead of le
   await t.throwsAsync(lab.run('copy', { modules: { roomAt } }), { message: /on the target: .*user\.a/ });
 });
 
-test('abort: leaves no process on either side, and a repeated step completes the copy', async (t) => {
+test('abort: leaves no process on either side, and a repeated phase completes the copy', async (t) => {
   await using lab = await TransferLab.open();
   fs.writeFileSync(join(lab.data, 'file'), randomBytes(20 * MB));
   const stop = new AbortController();

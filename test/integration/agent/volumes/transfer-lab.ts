@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { lstatSync, mkdirSync, readdirSync, readFileSync, readlinkSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { getXattr, listXattrs } from '#agent/core/linux/sys.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
+import type { PhaseJob } from '#agent/volumes/phase-runner.ts';
 import type { TransferModules } from '#agent/volumes/transfer/modules.ts';
 import { TransferHelpers } from '#agent/volumes/transfer/modules.ts';
 import { localCopyRunner, moveRunner, pausedPasses } from '#agent/volumes/transfer/runners.ts';
@@ -21,7 +21,7 @@ import { timeLimit } from '#test/support/wait-for.ts';
 // Helpers inherit this flag. It loads their modules from a cache, as in a daemon, which saves most of their time.
 process.execArgv.push('--import', join(import.meta.dirname, '../../../../deploy/bin/plain-modules.mjs'));
 
-interface StepOpts extends Partial<Pick<StepJob, 'onProgress' | 'signal' | 'dataPath' | 'stagingPath'>> {
+interface PhaseOpts extends Partial<Pick<PhaseJob, 'onProgress' | 'signal' | 'dataPath' | 'stagingPath'>> {
   readonly bytesPerSecondMax?: number;
   readonly modules?: Partial<TransferModules>;
   /** The node that asks for the volume; by default the move's target. */
@@ -82,8 +82,8 @@ export class TransferLab implements AsyncDisposable {
     this.#server.remove('VolumeTransfer');
   }
 
-  /** Performs a step with a new runner, as a newly started daemon does. */
-  async run(step: 'copy' | 'finish', opts: StepOpts = {}): Promise<void> {
+  /** Performs a phase with a new runner, as a newly started daemon does. */
+  async run(phase: 'copy' | 'finish', opts: PhaseOpts = {}): Promise<void> {
     await using dialer = openDialer({}, { identity: (opts.caller ?? this.#target).identity });
     const peerAddrOf = (): string => `127.0.0.1:${this.#server.port}`;
     const modules = { ...this.#modules(opts.modules), dialer, peerAddrOf };
@@ -91,11 +91,11 @@ export class TransferLab implements AsyncDisposable {
       { hostname: 'node-2', settleMs: 0 },
       modules,
     );
-    await runner(this.#job(step, opts));
+    await runner(this.#job(phase, opts));
   }
 
   /** Performs the passes of a pause. `lastWrites` runs when the last pass is ready, just before the tasks would be frozen. */
-  async pause(lastWrites: () => void, opts: StepOpts = {}): Promise<void> {
+  async pause(lastWrites: () => void, opts: PhaseOpts = {}): Promise<void> {
     const passes = pausedPasses({ hostname: 'node-1', settleMs: opts.settleMs ?? 0 }, this.#modules());
     await passes.catchUp(this.#job('copy', opts));
     await passes.copyRest(this.#job('finish', opts), async () => lastWrites());
@@ -106,9 +106,9 @@ export class TransferLab implements AsyncDisposable {
   }
 
   #job(
-    step: 'copy' | 'finish',
-    { bytesPerSecondMax, onProgress, signal, dataPath, stagingPath }: StepOpts,
-  ): StepJob {
+    phase: 'copy' | 'finish',
+    { bytesPerSecondMax, onProgress, signal, dataPath, stagingPath }: PhaseOpts,
+  ): PhaseJob {
     const stamp = { uid: 'uid', generation: 1 };
     const data = { stamp, state: 'ready', nodeId: this.#source.nodeId } as const;
     const times = { startedAtMs: 0, stepAtMs: 0, ...(bytesPerSecondMax && { bytesPerSecondMax }) };
@@ -118,7 +118,7 @@ export class TransferLab implements AsyncDisposable {
       operation: {
         id: 7,
         kind: 'move',
-        step: step === 'copy' ? 'receive' : 'receive-rest',
+        step: phase === 'copy' ? 'receive' : 'receive-rest',
         nodeId,
         stamp,
         reason: '',

@@ -136,7 +136,7 @@ function volumeDifference(view: StoreView): string | undefined {
     const [{ id, data }, operation] = [volume, majorOperationOf(volume)];
     // The service's own difference tells whether the replica that it waits for may be down.
     if (operation !== undefined && !whyStopWaits(view, volume, Number.MAX_SAFE_INTEGER)?.isStuck)
-      return `the ${operation.kind} of volume ${id} is in the step ${operation.step}`;
+      return `the ${operation.kind} of volume ${id} is in the phase ${operation.step}`;
     if (data?.state === 'ready' && isReady(view, data.nodeId) && dataFolderOf(volume) === undefined)
       return `${data.nodeId} has not reported the data of volume ${id}`;
   }

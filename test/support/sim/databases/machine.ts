@@ -5,12 +5,12 @@ import {
   hasEnded,
   needsDirectory,
 } from '#agent/volumes/database/follower/plan/duties.ts';
-import { failoverRunners } from '#agent/volumes/database/replay/failover-steps.ts';
+import { failoverRunners } from '#agent/volumes/database/replay/failover-phases.ts';
 import { LogDamageError, type ReplayJob } from '#agent/volumes/database/replay/replay-log.ts';
 import { LogSources } from '#agent/volumes/database/source/log-sources.ts';
 import type { SourceRecord } from '#agent/volumes/database/source/plan/record.ts';
 import type { VolumeDisk } from '#agent/volumes/disk.ts';
-import type { StepRunner } from '#agent/volumes/step-runner.ts';
+import type { PhaseRunner } from '#agent/volumes/phase-runner.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -41,7 +41,7 @@ interface Modules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  readonly waitOut: StepRunner;
+  readonly waitOut: PhaseRunner;
   readonly onChange: () => void;
 }
 
@@ -66,7 +66,7 @@ export class SimDatabases {
     for (const chain of this.chains.values()) chain.follower = undefined;
   }
 
-  /** Returns the parts of a daemon. The source and the steps of a failover are the real ones. */
+  /** Returns the parts of a daemon. The source and the phases of a failover are the real ones. */
   open(modules: Modules) {
     const runners = failoverRunners({
       ...modules,

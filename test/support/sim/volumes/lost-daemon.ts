@@ -11,7 +11,7 @@ import { writeFor } from './writing.ts';
 
 /** Until a node is down, the delay of its labels has passed, and a failover has outlasted the lease. */
 const REPLACED_AFTER_MS = 45_000 + LIMITS.volumeLeaseMs;
-/** Enough for the other volumes of the task, and for a step that fails. */
+/** Enough for the other volumes of the task, and for a phase that fails. */
 const REPLACED_WITHIN_MS = 360_000;
 const ENDS = [
   'returns',

@@ -1,7 +1,7 @@
 import type { Leases } from '#agent/volumes/leases.ts';
 import { Pauses, type PausesModules } from '#agent/volumes/pauses.ts';
-import type { StepRunners } from '#agent/volumes/step-run.ts';
-import type { StepJob, StepRunner } from '#agent/volumes/step-runner.ts';
+import type { PhaseRunners } from '#agent/volumes/phase-run.ts';
+import type { PhaseJob, PhaseRunner } from '#agent/volumes/phase-runner.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
@@ -17,8 +17,8 @@ export interface RunnerModules {
   readonly reach: (idOrAddress: string | undefined) => SimNode | undefined;
 }
 
-/** Long enough for faults and commands to meet a step. */
-const STEP_MS_MAX = 3_000;
+/** Long enough for faults and commands to meet a phase. */
+const PHASE_MS_MAX = 3_000;
 /** The source waits 10 seconds for its assignments. */
 const SOURCE_MS_MAX = 15_000;
 const FAILING_SHARE = 0.05;
@@ -27,41 +27,41 @@ const FAILING_SHARE = 0.05;
 export function simulatedRunners(
   node: SimNode,
   modules: RunnerModules & Pick<PausesModules, 'disk' | 'volumes'> & { readonly leases: Leases },
-): StepRunners {
-  const [steps, { leases }] = [new Steps(node, modules), modules];
+): PhaseRunners {
+  const [phases, { leases }] = [new Phases(node, modules), modules];
   const pauses = new Pauses({
     ...modules,
     freeze: async (ids, msMax) => node.kernel.freeze(ids, msMax),
     passes: {
-      catchUp: (job) => steps.stage(job).then(() => ({})),
+      catchUp: (job) => phases.stage(job).then(() => ({})),
       async copyRest(job, untilStart) {
         await untilAborted(untilStart(), job.signal);
-        await steps.stage(job);
+        await phases.stage(job);
       },
       sync: async () => undefined,
     },
   });
   return {
-    receive: steps.pull,
-    'receive-rest': steps.pull,
-    prepare: steps.stage,
-    copy: steps.stage,
-    'copy-rest': steps.stage,
+    receive: phases.pull,
+    'receive-rest': phases.pull,
+    prepare: phases.stage,
+    copy: phases.stage,
+    'copy-rest': phases.stage,
     pause: leases.confirming(pauses.finish),
-    upload: steps.upload,
-    replicate: steps.pull,
+    upload: phases.upload,
+    replicate: phases.pull,
     'outlast-lease': leases.waitOut,
     replay: () => Promise.reject(new Error('this node cannot replay a log')),
-    download: steps.download,
+    download: phases.download,
     // No simulated database has an archive.
-    'download-base': steps.download,
+    'download-base': phases.download,
     'roll-forward': async () => ({}),
     // No simulated volume has a restore command.
     load: async () => ({}),
   };
 }
 
-class Steps {
+class Phases {
   readonly #node: SimNode;
   readonly #modules: RunnerModules;
 
@@ -70,7 +70,7 @@ class Steps {
     this.#modules = modules;
   }
 
-  readonly pull: StepRunner = async (job) => {
+  readonly pull: PhaseRunner = async (job) => {
     const source = this.#modules.reach(job.volume.data?.nodeId);
     const path = await this.#ask(source, job);
     const files = await this.#read(source?.disk.files(path), job);
@@ -80,17 +80,17 @@ class Steps {
     return this.#fillStaging(files, job);
   };
 
-  readonly stage: StepRunner = async (job) =>
+  readonly stage: PhaseRunner = async (job) =>
     this.#fillStaging(await this.#read(this.#node.disk.files(job.dataPath), job), job);
 
-  readonly upload: StepRunner = async (job) => {
+  readonly upload: PhaseRunner = async (job) => {
     const { ledger, clock } = this.#modules;
     const files = await this.#read(this.#node.disk.files(job.isStaged ? job.stagingPath : job.dataPath), job);
     ledger.backups.set(job.volume.id, files);
     return { backup: { id: job.operation.id.toString(16), atMs: clock.wallMs(), sizeBytes: files.size } };
   };
 
-  readonly download: StepRunner = async (job) => {
+  readonly download: PhaseRunner = async (job) => {
     const { backups, restored } = this.#modules.ledger;
     const files = await this.#read(backups.get(job.volume.id), job);
     restored.set(`${job.volume.id} ${job.operation.id}`, files);
@@ -98,10 +98,10 @@ class Steps {
   };
 
   /** Returns the folder that the source lets this node read. A source that is killed meanwhile never answers. */
-  async #ask(source: SimNode | undefined, { volume, operation, signal }: StepJob): Promise<string> {
+  async #ask(source: SimNode | undefined, { volume, operation, signal }: PhaseJob): Promise<string> {
     if (source?.volumes === undefined) throw new Error('the source cannot be reached');
-    const step: 'copy' | 'finish' = operation.step === 'receive' ? 'copy' : 'finish';
-    const request = { volume: volume.id, operationId: operation.id, step, peer: this.#node.id };
+    const phase: 'copy' | 'finish' = operation.step === 'receive' ? 'copy' : 'finish';
+    const request = { volume: volume.id, operationId: operation.id, phase, peer: this.#node.id };
     const silent = this.#modules.clock.sleep(SOURCE_MS_MAX, signal).then(() => {
       throw new Error('the source does not answer');
     });
@@ -110,7 +110,7 @@ class Steps {
 
   async #read(
     from: Files | undefined,
-    { onProgress, signal, stagingPath, operation }: StepJob,
+    { onProgress, signal, stagingPath, operation }: PhaseJob,
   ): Promise<Files> {
     const { clock, random, ledger } = this.#modules;
     if (from === undefined) throw new Error('there is nothing to read');
@@ -119,13 +119,13 @@ class Steps {
     if (operation.kind === 'standby') this.#node.disk.files(stagingPath)?.clear();
     ledger.writeAll();
     onProgress({ copiedBytes: 0, totalBytes: files.size });
-    await clock.sleep(random.next() ** 2 * STEP_MS_MAX, signal);
+    await clock.sleep(random.next() ** 2 * PHASE_MS_MAX, signal);
     this.#node.requireDisk();
     if (random.next() < FAILING_SHARE) throw new Error('no space left on device');
     return files;
   }
 
-  #fillStaging(files: Files, { stagingPath }: StepJob): object {
+  #fillStaging(files: Files, { stagingPath }: PhaseJob): object {
     const staging = this.#node.disk.files(stagingPath);
     if (staging === undefined) throw new Error('the staging folder is gone');
     staging.clear();

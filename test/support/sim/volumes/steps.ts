@@ -15,7 +15,7 @@ import { nodeWithData } from './writing.ts';
 const STORM_MS_MAX = 45_000;
 /** Three heartbeats, and the delay of the label `shoal.volume.on-node-loss.after`. */
 const LOST_AFTER_MS = 30_000;
-/** One in 20 steps of a restore or move fails. */
+/** One in 20 phases of a restore or move fails. */
 const REPAIRS_MAX = 8;
 const LOSSES = 2;
 const WRITE_EVERY_MS = 3_000;
@@ -176,21 +176,21 @@ async function rebootData(cluster: SimCluster, users: VolumeOperators, operators
   if (node === undefined || !users.hasPromises) return;
   const { ledger, random } = cluster;
   const commits = ledger.commits;
-  const stepOf = () => cluster.view()?.nodes.get(node.id)?.reboot?.step;
+  const phaseOf = () => cluster.view()?.nodes.get(node.id)?.reboot?.step;
   await cluster.during(
     operators.try(`reboot ${node.name}`, ({ control, store }) =>
       control.nodes.reboot([node.id], true, Math.floor(store.clock.wallMs())),
     ),
   );
-  while (![undefined, 'failed', 'restarting'].includes(stepOf()) && !cluster.violation)
+  while (![undefined, 'failed', 'restarting'].includes(phaseOf()) && !cluster.violation)
     await cluster.run(WRITE_EVERY_MS);
-  if (stepOf() === 'restarting') {
+  if (phaseOf() === 'restarting') {
     ledger.writeAll();
     await depart(cluster, node, 'ShuttingDown');
     await cluster.run(LOST_AFTER_MS + (1 + random.next()) * LIMITS.volumeLeaseMs);
     cluster.restart(node.name);
   }
-  await cluster.converge(() => stepOf() && `the reboot of ${node.name} is in the step ${stepOf()}`);
+  await cluster.converge(() => phaseOf() && `the reboot of ${node.name} is in the phase ${phaseOf()}`);
   if (ledger.commits > commits)
     cluster.group.checker.violate(`generation lost: during the reboot of ${node.name}`);
 }

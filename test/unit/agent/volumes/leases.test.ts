@@ -1,8 +1,8 @@
 import test from 'ava';
 import type { KeeperOrders } from '#agent/volumes/lease-keeper.ts';
 import { Leases } from '#agent/volumes/leases.ts';
+import type { PhaseJob } from '#agent/volumes/phase-runner.ts';
 import type { LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { NetworkPeer } from '#proto/types/assignments.ts';
@@ -118,7 +118,7 @@ test('lease: the fence goes with the label, and stays when another node has the 
 test('lease: a copy permits a failover only if the keeper has the current orders', async (t) => {
   const lab = new LeaseLab();
   await lab.assign(HELD);
-  const job = { volume: HELD, operation: operationOf('standby', 'pause', { standby: COPY }) } as StepJob;
+  const job = { volume: HELD, operation: operationOf('standby', 'pause', { standby: COPY }) } as PhaseJob;
   const pause = lab.leases.confirming(async () => ({}));
   await t.notThrowsAsync(pause(job));
   lab.keeperFailure = 'the keeper does not respond';
@@ -134,7 +134,7 @@ test("lease: the copy's node refuses it during a failover, which fails unless th
   t.deepEqual(lab.leases.grantedTo(OTHER), ['db']);
   const operation = operationOf('failover', 'outlast-lease', { standby });
   const waitOut = () =>
-    lab.leases.waitOut({ volume, operation, signal: new AbortController().signal } as StepJob);
+    lab.leases.waitOut({ volume, operation, signal: new AbortController().signal } as PhaseJob);
   lab.isDiskFull = true;
   await lab.assign({ ...volume, operation });
   t.deepEqual(lab.leases.grantedTo(OTHER), []);
@@ -156,7 +156,7 @@ test("lease: the copy's node waits longer for a node that is down but still asks
   const waitedMs = async (asks: boolean): Promise<number> => {
     const lab = new LeaseLab();
     await lab.assign(volume);
-    const job = { volume, operation, signal: new AbortController().signal } as StepJob;
+    const job = { volume, operation, signal: new AbortController().signal } as PhaseJob;
     const endMs = lab.leases.waitOut(job).then(() => lab.clock.monotonicMs());
     await lab.clock.advance(1_000);
     if (asks) t.deepEqual(lab.leases.renewFor(OTHER), []);

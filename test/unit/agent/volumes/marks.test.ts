@@ -77,8 +77,8 @@ test('marks: tasks and copies wait while the managers wait for other nodes', asy
 
 test('marks: a copy gets a mark of its own, which its upload reports', async (t) => {
   await using lab = await new NodeLab().withData();
-  for (const step of ['prepare', 'copy-rest', 'upload'] as const)
-    await lab.assign(volumeOf(dataOf(1), { operation: operationOf('backup', step, { stamp: stampOf(1) }) }));
+  for (const phase of ['prepare', 'copy-rest', 'upload'] as const)
+    await lab.assign(volumeOf(dataOf(1), { operation: operationOf('backup', phase, { stamp: stampOf(1) }) }));
   t.like(lab.reported?.status, { isDone: true, mark: { count: 1 } });
 });
 

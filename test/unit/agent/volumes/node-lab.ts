@@ -1,8 +1,8 @@
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import { LogSources } from '#agent/volumes/database/source/log-sources.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
-import type { StepRunners } from '#agent/volumes/step-run.ts';
-import type { StepJob, StepRunner } from '#agent/volumes/step-runner.ts';
+import type { PhaseRunners } from '#agent/volumes/phase-run.ts';
+import type { PhaseJob, PhaseRunner } from '#agent/volumes/phase-runner.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import { type TaskRecord, Worker } from '#agent/worker/worker.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -10,7 +10,7 @@ import { seededRandom } from '#proto/base/random.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import { DESCRIPTION } from '#test/support/agent-tasks.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import {
@@ -31,7 +31,7 @@ export class NodeLab implements AsyncDisposable {
   readonly executor = new MockExecutor(DESCRIPTION, { clock: this.clock });
   /** The reports that a manager has accepted. */
   readonly reports: (readonly ReportedVolume[])[] = [];
-  /** The images that were fetched and the steps that were run, in order. */
+  /** The images that were fetched and the phases that were run, in order. */
   readonly work: string[] = [];
   /** Such as `restart c1`. */
   readonly containerActions: string[] = [];
@@ -39,8 +39,8 @@ export class NodeLab implements AsyncDisposable {
   sendError: Error | undefined;
   imageError: Error | undefined;
   sends = 0;
-  /** Performs every step. By default it writes the file `rows` into the staging folder. */
-  runner: StepRunner = async ({ stagingPath, operation }) => {
+  /** Performs every phase. By default it writes the file `rows` into the staging folder. */
+  runner: PhaseRunner = async ({ stagingPath, operation }) => {
     this.disk.files(stagingPath)?.set('rows', `from operation ${operation.id}`);
     return {};
   };
@@ -84,9 +84,9 @@ export class NodeLab implements AsyncDisposable {
 
   /** Takes a move to this node up to its commit. */
   async receive(id = 1): Promise<this> {
-    for (const step of ['receive', 'stop', 'receive-rest'] as const)
+    for (const phase of ['receive', 'stop', 'receive-rest'] as const)
       await this.assign(
-        volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', step, { id }) }),
+        volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', phase, { id }) }),
       );
     return this;
   }
@@ -106,11 +106,11 @@ export class NodeLab implements AsyncDisposable {
 
   #start(): { volumes: NodeVolumes; sources: LogSources; worker: Worker } {
     const { clock, disk, executor } = this;
-    const run = (job: StepJob): ReturnType<StepRunner> => {
+    const run = (job: PhaseJob): ReturnType<PhaseRunner> => {
       this.work.push(`${job.operation.kind} ${job.operation.step}`);
       return this.runner(job);
     };
-    const runners = Object.fromEntries(Object.keys(STEPS).map((step) => [step, run])) as StepRunners;
+    const runners = Object.fromEntries(Object.keys(PHASES).map((phase) => [phase, run])) as PhaseRunners;
     const shared = { disk, clock, random: seededRandom(1), log: nullLog };
     const sources = new LogSources({
       ...shared,

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { type PausedPasses, Pauses } from '#agent/volumes/pauses.ts';
-import { PauseOverrunError, type StepJob } from '#agent/volumes/step-runner.ts';
+import { PauseOverrunError, type PhaseJob } from '#agent/volumes/phase-runner.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
 import { assignmentsWith, dataOf, operationOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
 import { NodeLab } from './node-lab.ts';
@@ -29,7 +29,7 @@ function scene(lab: NodeLab, passes: Partial<PausedPasses> = {}) {
     },
   });
   const finish = (name: string) =>
-    pauses.finish({ volume: volumes.get(name), operation, signal: new AbortController().signal } as StepJob);
+    pauses.finish({ volume: volumes.get(name), operation, signal: new AbortController().signal } as PhaseJob);
   return { events, finish, both: () => Promise.all([finish('data'), finish('wal')]) };
 }
 

@@ -56,7 +56,7 @@ test('volume of one slot: does not go to the nodes of other slots', async (t) =>
   t.deepEqual(n2.next()?.putVolumes, []);
 });
 
-test('operation: its steps are urgent, and its progress is not sent', async (t) => {
+test('operation: its phases are urgent, and its progress is not sent', async (t) => {
   await using at = await clusterWith(volumeOn('n1'));
   const urgency: unknown[] = [];
   at.store.subscribe((batch) => urgency.push(changedRows(batch, at.store.view()).map((row) => row.isUrgent)));

@@ -24,7 +24,7 @@ test('clock steps: all times are shifted if their order would change otherwise',
   t.like(shiftOutOfFuture(hours(-0.5, 0.5, 2), NOW_MS, NOW_MS), { byMs: -2 * HOUR_MS, afterMs: 0 });
 });
 
-test('clock steps: the step of a reboot is shifted', async (t) => {
+test('clock steps: the phase of a reboot is shifted', async (t) => {
   const { store } = openTestStore();
   const node = {
     id: 'w1' as NodeId,

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { endpointInfo, nodeSelfOf } from '#manager/dispatcher/plan/rows.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
-import { nextRebootStep, rebootQueue, whyRebootWaits } from '#manager/orchestrator/nodes/reboot.ts';
+import { nextRebootPhase, rebootQueue, whyRebootWaits } from '#manager/orchestrator/nodes/reboot.ts';
 import { nextWireguardStage, whyNotReady } from '#manager/orchestrator/nodes/wireguard.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import { withConditions } from '#proto/types/conditions.ts';
@@ -48,7 +48,7 @@ class RebootingCluster extends OperatedCluster {
 
   run(ms: number, eachStep = (): void => undefined): void {
     for (let passedMs = 0; passedMs < ms; passedMs += 5_000) {
-      this.commit(nextRebootStep(this.view, this.nowMs)?.changes ?? []);
+      this.commit(nextRebootPhase(this.view, this.nowMs)?.changes ?? []);
       for (const node of this.view.nodes.all()) this.#followMachine(node);
       this.advance(5_000);
       eachStep();

@@ -66,7 +66,7 @@ test('report: a size is stored with its time, which is renewed once an hour for 
   t.deepEqual(times, [1_000, 1_000, 3_601_000]);
 });
 
-test("report: a status counts only from the operation's node, for the current operation and step", async (t) => {
+test("report: a status counts only from the operation's node, for the current operation and phase", async (t) => {
   await using lab = await labWith(volumeOn('w1', { operation: operationOn('w2') }));
   const status = { operationId: 7, step: 'copy', isDone: true, copiedBytes: 5, totalBytes: 5 } as const;
   await report(lab, 'w1', { folder: { stamp: STAMP }, status });

@@ -2,8 +2,8 @@ import test from 'ava';
 import type { LoadMark } from '#agent/volumes/backup/load-marks.ts';
 import { Loads } from '#agent/volumes/backup/loads.ts';
 import { Changes } from '#agent/volumes/node-volumes.ts';
+import type { PhaseJob } from '#agent/volumes/phase-runner.ts';
 import { loadObjectionTo } from '#agent/volumes/plan/admission.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
@@ -54,18 +54,18 @@ class LoadLab {
     });
   }
 
-  step(loads: Loads): Promise<unknown> {
-    return loads.run({ volume: this.volume, signal } as StepJob).catch(messageOf);
+  phase(loads: Loads): Promise<unknown> {
+    return loads.run({ volume: this.volume, signal } as PhaseJob).catch(messageOf);
   }
 
   /** Takes the first task up to its running command. */
-  async begin(): Promise<Record<'step' | 'task', Promise<unknown>>> {
+  async begin(): Promise<Record<'phase' | 'task', Promise<unknown>>> {
     const loads = this.daemon();
-    const step = this.step(loads);
+    const phase = this.phase(loads);
     await loads.beforeStart([this.volume], FIRST);
     const task = loads.afterStart([this.volume], FIRST, signal).catch(messageOf);
     await this.clock.advance(1);
-    return { step, task };
+    return { phase, task };
   }
 
   async end(exitCode: number): Promise<void> {
@@ -81,19 +81,19 @@ class LoadLab {
 
 test('load: the task accepts connections only when the managers have recorded the success', async (t) => {
   const lab = new LoadLab();
-  const { step } = await lab.begin();
+  const { phase } = await lab.begin();
   await lab.end(0);
-  t.deepEqual([await step, await lab.step(lab.daemon()), lab.effects], [{}, {}, ['command']]);
+  t.deepEqual([await phase, await lab.phase(lab.daemon()), lab.effects], [{}, {}, ['command']]);
   await lab.assign(volumeOf(dataOf(2), { settings }));
   t.deepEqual(lab.effects, ['command', 'open']);
 });
 
-test('load: a failed command fails step and task, which stays closed', async (t) => {
+test('load: a failed command fails phase and task, which stays closed', async (t) => {
   const lab = new LoadLab();
-  const { step, task } = await lab.begin();
+  const { phase, task } = await lab.begin();
   await lab.end(3);
   await lab.assign(volumeOf(PENDING, { settings }));
-  for (const error of [await step, await task]) t.regex(String(error), /exit code 3 .*last words/);
+  for (const error of [await phase, await task]) t.regex(String(error), /exit code 3 .*last words/);
   t.deepEqual(lab.effects, ['command']);
   t.truthy(loadObjectionTo(lab.volume, SECOND));
 });
@@ -101,15 +101,15 @@ test('load: a failed command fails step and task, which stays closed', async (t)
 test('load: the next daemon does not run the command on half of the data', async (t) => {
   const lab = new LoadLab();
   await lab.begin();
-  t.deepEqual([await lab.step(lab.daemon()), lab.effects], [{ isInterrupted: true }, ['command']]);
+  t.deepEqual([await lab.phase(lab.daemon()), lab.effects], [{ isInterrupted: true }, ['command']]);
 });
 
 test('load: the end of the container is an interruption, and no fault of the command', async (t) => {
   const lab = new LoadLab();
-  const { step } = await lab.begin();
+  const { phase } = await lab.begin();
   lab.isRunning = false;
   await lab.end(137);
-  t.deepEqual(await step, { isInterrupted: true });
+  t.deepEqual(await phase, { isInterrupted: true });
 });
 
 test('load: a second task does not start with files that the first may have half initialised', async (t) => {
@@ -118,19 +118,19 @@ test('load: a second task does not start with files that the first may have half
   t.true(await loads.beforeStart([lab.volume], FIRST));
   await lab.assign(loadingIn(SECOND));
   t.true(loads.comesSecond(lab.volume, SECOND));
-  t.deepEqual(await lab.step(loads), { isInterrupted: true });
+  t.deepEqual(await lab.phase(loads), { isInterrupted: true });
 });
 
 test('load: a backup from before the volume had dumps is used as it is', async (t) => {
   const lab = new LoadLab();
   lab.contents = contentsOf({});
   lab.volume = { ...lab.volume, settings: { ...settings, 'shoal.backup.command': 'dump' } };
-  t.deepEqual([await (await lab.begin()).step, lab.effects], [{}, []]);
+  t.deepEqual([await (await lab.begin()).phase, lab.effects], [{}, []]);
 });
 
 test('load: a backup that has only a dump fails without a restore command', async (t) => {
   const lab = new LoadLab();
   lab.contents = contentsOf({ ...settings, 'shoal.backup.exclude': '/pg' });
   lab.volume = { ...lab.volume, settings: {} };
-  t.regex(String(await lab.step(lab.daemon())), /a dump that nothing would load/);
+  t.regex(String(await lab.phase(lab.daemon())), /a dump that nothing would load/);
 });

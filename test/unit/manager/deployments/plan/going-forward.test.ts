@@ -16,7 +16,7 @@ test('first deployment: creates all services, and ends after the time of observa
   ]);
   sim.settle();
   t.is(sim.status().stage, 'observing');
-  t.deepEqual(sim.steps(), ['web done 2/2', 'agent done 2/2', 'off done 0/0', 'nightly done 0/0']);
+  t.deepEqual(sim.phases(), ['web done 2/2', 'agent done 2/2', 'off done 0/0', 'nightly done 0/0']);
   t.is(sim.finish(), 'succeeded');
   t.is(sim.seconds(), 5);
   t.is(sim.images(), 'agent:1 agent:1 web:1 web:1');
@@ -34,7 +34,7 @@ test('order: a service is written when its dependencies run their new specs; oth
   sim.actsAs.set('db:2', 'stuck').set('migrate:2', 'long');
   sim.submit(stack(2));
   sim.settle();
-  t.deepEqual(sim.steps(), ['web waiting 0/1', 'migrate waiting 0/1', 'db updating 0/1', 'mail done 1/1']);
+  t.deepEqual(sim.phases(), ['web waiting 0/1', 'migrate waiting 0/1', 'db updating 0/1', 'mail done 1/1']);
   t.regex(sim.progress().summary, /^shop_db: task shop_db.1 is starting on/);
   t.is(sim.progress().services[0]?.detail, 'waits for shop_migrate to complete');
   sim.actsAs.delete('db:2');
@@ -83,7 +83,7 @@ test('fetching: nothing changes until the images are there, and nothing at all i
   fetched();
   sim.submit([spec('web:2')]);
   sim.advance(60_000);
-  t.deepEqual([sim.specs(), ...sim.steps()], ['web:1', 'web fetching 0/1']);
+  t.deepEqual([sim.specs(), ...sim.phases()], ['web:1', 'web fetching 0/1']);
   fetched({ state: 'failed', service: 'shop_web', message: 'a cannot fetch web:2' });
   t.is(sim.finish(), 'rolled-back');
   t.is(sim.progress().summary, 'failed: a cannot fetch web:2; no service was changed');
@@ -207,7 +207,7 @@ test('a node that is lost in the middle fails nothing', (t) => {
   for (let steps = 0; steps < 6; steps++) sim.reconcile() && sim.agentsStep();
   sim.nodeState('b', 'down');
   t.is(sim.finish(), 'succeeded');
-  t.deepEqual(sim.steps(), ['web done 4/4', 'agent done 1/1']);
+  t.deepEqual(sim.phases(), ['web done 4/4', 'agent done 1/1']);
 });
 
 test('a global service waits for a node that has not reported to a new leader', (t) => {
@@ -216,7 +216,7 @@ test('a global service waits for a node that has not reported to a new leader', 
   sim.nodeState('b', 'unknown');
   sim.submit([agent(2)]);
   sim.advance(10_000);
-  t.deepEqual(sim.steps(), ['agent updating 1/2']);
+  t.deepEqual(sim.phases(), ['agent updating 1/2']);
   sim.nodeState('b', 'ready');
   t.is(sim.finish(), 'succeeded');
   t.is(sim.images(), 'agent:2 agent:2');
@@ -230,7 +230,7 @@ test('removal: services that have left go after the observation, unless others a
   t.is(sim.images(), 'old:1 web:3');
   t.is(sim.finish(), 'succeeded');
   t.is(sim.images(), 'web:3');
-  t.deepEqual(sim.steps(), ['web done 1/1', 'old removed 0/0']);
+  t.deepEqual(sim.phases(), ['web done 1/1', 'old removed 0/0']);
 });
 
 test('ports: two services can exchange them, also if one depends on the other', (t) => {
@@ -272,7 +272,7 @@ test('queue: a replacing deployment keeps the tasks that its predecessor has sta
   const tasks = sim.running(sim.idOf('api'));
   t.is(sim.deploy([spec('web:3', START_FIRST), spec('api:2')], { replaces: true }), 'succeeded');
   t.is(sim.status(first).result, 'replaced');
-  t.like(sim.progress(first).services[0], { name: 'shop_web', step: 'replaced' });
+  t.like(sim.progress(first).services[0], { name: 'shop_web', phase: 'replaced' });
   t.is(sim.images(), 'api:2 web:3');
   t.deepEqual(sim.running(sim.idOf('api')), tasks);
 });

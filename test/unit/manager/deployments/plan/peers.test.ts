@@ -21,7 +21,7 @@ function servers(
   });
 }
 
-for (const [title, opts, steps] of [
+for (const [title, opts, phases] of [
   ['peers are updated one at a time', {}, 'updating waiting waiting'],
   ['dependencies decide which peer is first', { after: 'c:healthy' }, 'waiting updating waiting'],
   ['services that only know one of them are no peers', { peers: 'a:2380' }, 'updating updating updating'],
@@ -34,9 +34,9 @@ for (const [title, opts, steps] of [
     t.is(
       sim
         .progress()
-        .services.map(({ step }) => step)
+        .services.map(({ phase }) => phase)
         .join(' '),
-      steps,
+      phases,
     );
     sim.actsAs.clear();
     t.is(sim.finish(), 'succeeded');
@@ -56,7 +56,7 @@ test('new peers start together, because none is healthy alone', (t) => {
   const sim = running(app('web:1'));
   sim.submit(servers('stuck'));
   sim.settle();
-  t.deepEqual(sim.steps(), ['a updating 0/1', 'b updating 0/1', 'c updating 0/1']);
+  t.deepEqual(sim.phases(), ['a updating 0/1', 'b updating 0/1', 'c updating 0/1']);
 });
 
 test('a peer that is down is updated before a healthy one stops', (t) => {
@@ -64,7 +64,7 @@ test('a peer that is down is updated before a healthy one stops', (t) => {
   sim.turnUnhealthy('c');
   sim.submit(servers('stuck'));
   sim.settle();
-  t.deepEqual(sim.steps(), ['a waiting 0/1', 'b waiting 0/1', 'c updating 0/1']);
+  t.deepEqual(sim.phases(), ['a waiting 0/1', 'b waiting 0/1', 'c updating 0/1']);
 });
 
 function keepQuorum(sim: Stack): Stack {
@@ -92,7 +92,7 @@ for (const [result, goBack] of Object.entries<(sim: Stack) => unknown>({
     sim.actsAs.set('etcd:1', 'stuck');
     goBack(sim);
     sim.advance(10_000);
-    t.is(sim.steps().filter((step) => step.includes('waiting')).length, 2);
+    t.is(sim.phases().filter((phase) => phase.includes('waiting')).length, 2);
     sim.changeLeader();
     sim.actsAs.clear();
     t.deepEqual([sim.finish(), sim.images()], [result, 'etcd:1 etcd:1 etcd:1']);

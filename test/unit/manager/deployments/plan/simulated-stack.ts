@@ -130,10 +130,10 @@ export class SimulatedStack extends SimulatedCluster {
     return progressOf(this.view, this.deployment(number));
   }
 
-  /** The step of each service, such as `web updating 1/2`. */
-  steps(): string[] {
+  /** The phase of each service, such as `web updating 1/2`. */
+  phases(): string[] {
     return this.progress().services.map(
-      ({ name, step, ready, desired }) => `${name.slice(5)} ${step} ${ready}/${desired}`,
+      ({ name, phase, ready, desired }) => `${name.slice(5)} ${phase} ${ready}/${desired}`,
     );
   }
 

@@ -120,7 +120,7 @@ test('after a failure, a finished job is not shown as running, nor a first start
     app('web:crash', { ...ONCE, after: 'db' }),
   ]);
   t.deepEqual(sim.progress().kept, ['shop_db']);
-  t.deepEqual(sim.steps().slice(0, 2), ['perm done 1/1', 'db waiting 0/1']);
+  t.deepEqual(sim.phases().slice(0, 2), ['perm done 1/1', 'db waiting 0/1']);
 });
 
 test('drain: a database moves only when the migration that uses it has ended', (t) => {

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { DnsProviderError } from '#manager/ingress/dns/providers/provider.ts';
-import { nextRebootStep, rebootQueue, whyRebootWaits } from '#manager/orchestrator/nodes/reboot.ts';
+import { nextRebootPhase, rebootQueue, whyRebootWaits } from '#manager/orchestrator/nodes/reboot.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { A, B, C, DnsLab, SHOP } from './lab.ts';
@@ -13,7 +13,7 @@ async function reboot(lab: DnsLab, ids: string[], seconds: number, isForced = fa
   await lab.api.control.nodes.reboot(ids as NodeId[], isForced, lab.nowMs);
   for (let passed = 0; passed < seconds; passed += STEP_SECONDS) {
     for (const address of lab.records()) cachedUntilMs.set(address, lab.nowMs + (60 + STEP_SECONDS) * 1_000);
-    const update = nextRebootStep(lab.view, lab.nowMs);
+    const update = nextRebootPhase(lab.view, lab.nowMs);
     if (update) await lab.api.opened.store.update(update);
     const [node] = rebootQueue(lab.view);
     if (node === undefined) break;

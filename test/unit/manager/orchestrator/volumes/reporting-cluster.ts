@@ -16,11 +16,11 @@ export function mount(source: string, labels?: LabelMap): Mount {
   return { type: 'volume', source, target: `/${source}`, ...(labels && { volume: { labels } }) };
 }
 
-/** A simulated cluster with the nodes a, b and c, which stamp their folders and finish each step of an operation. */
+/** A simulated cluster with the nodes a, b and c, which stamp their folders and finish each phase of an operation. */
 export class ReportingCluster extends SimulatedCluster {
   /** The largest number of tasks that have run with one volume on one node at the same time. */
   writersMax = 0;
-  /** Whether a node leaves the current step of an operation unfinished. */
+  /** Whether a node leaves the current phase of an operation unfinished. */
   isStalled: (operation: VolumeOperation) => boolean = () => false;
 
   constructor() {

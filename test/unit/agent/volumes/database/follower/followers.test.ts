@@ -1,7 +1,7 @@
 import test from 'ava';
-import { type FailoverModules, failoverRunners } from '#agent/volumes/database/replay/failover-steps.ts';
+import { type FailoverModules, failoverRunners } from '#agent/volumes/database/replay/failover-phases.ts';
 import { BrokenLogError } from '#agent/volumes/database/replay/replay-log.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
+import type { PhaseJob } from '#agent/volumes/phase-runner.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { LogReplay } from '#proto/types/volumes/database-log.ts';
 import { SELF } from '#test/support/agent-tasks.ts';
@@ -140,8 +140,8 @@ test('retention: managers that may have gone back in time end no chain of a stan
   t.deepEqual([lab.running, lab.segments.length], [undefined, 5]);
 });
 
-/** Returns the steps of a failover, and the calls that they make. */
-function stepsOn(
+/** Returns the phases of a failover, and the calls that they make. */
+function phasesOn(
   lab: FollowerLab,
   replay: Partial<LogReplay> | undefined,
   waitOut?: FailoverModules['waitOut'],
@@ -167,7 +167,7 @@ function stepsOn(
     log: nullLog,
   });
   const operation = operationOf('failover', 'replay', replay && { replay: { ...KEY, ...replay } });
-  const job: StepJob = {
+  const job: PhaseJob = {
     ...paths,
     volume: rowOf(),
     operation,
@@ -186,7 +186,7 @@ for (const [what, change, mayHurry, isEarly] of [
   test(`outlast-lease: ${isEarly ? 'ends early' : 'waits'} if the follower ${what}`, async (t) => {
     const lab = Object.assign(await following(), change);
     const state = { isDone: false };
-    void stepsOn(lab, { mayHurry })
+    void phasesOn(lab, { mayHurry })
       .outlast()
       .then(() => Object.assign(state, { isDone: true }));
     await lab.clock.advance(9_000);
@@ -200,27 +200,27 @@ for (const [what, change, mayHurry, isEarly] of [
 test('outlast-lease: never ends early without a stored refusal of leases', async (t) => {
   const lab = Object.assign(await following(), { hasContact: false });
   await lab.clock.advance(20_000);
-  const steps = stepsOn(lab, { mayHurry: true }, () => Promise.reject(new Error('the disk is full')));
-  await t.throwsAsync(steps.outlast(), { message: 'the disk is full' });
+  const phases = phasesOn(lab, { mayHurry: true }, () => Promise.reject(new Error('the disk is full')));
+  await t.throwsAsync(phases.outlast(), { message: 'the disk is full' });
 });
 
 test('outlast-lease: a copy that is taken without a replay loses its slot', async (t) => {
-  const steps = stepsOn(await following(), undefined, async () => ({}));
-  await steps.outlast();
-  t.deepEqual(steps.calls, ['tidy']);
+  const phases = phasesOn(await following(), undefined, async () => ({}));
+  await phases.outlast();
+  t.deepEqual(phases.calls, ['tidy']);
 });
 
 test('replay: stops the follower and forgets the listings first; other volumes only wait', async (t) => {
   const lab = await following();
-  const [other, own] = [stepsOn(lab, { volume: 'other' }), stepsOn(lab, { isComplete: true })];
+  const [other, own] = [phasesOn(lab, { volume: 'other' }), phasesOn(lab, { isComplete: true })];
   t.deepEqual([await other.replay(), other.calls], [{}, []]);
   t.deepEqual([await own.replay(), own.calls], [{ asOfMs: 7 }, ['forget db', 'replay']]);
 });
 
 test('replay: a log that has lost its last segment fails, and changes nothing', async (t) => {
   const lab = await following();
-  const steps = stepsOn(lab, { isComplete: true });
+  const phases = phasesOn(lab, { isComplete: true });
   lab.segments.pop();
-  await t.throwsAsync(steps.replay(), { instanceOf: BrokenLogError, message: new RegExp(nameOf(5)) });
-  t.deepEqual(steps.calls, []);
+  await t.throwsAsync(phases.replay(), { instanceOf: BrokenLogError, message: new RegExp(nameOf(5)) });
+  t.deepEqual(phases.calls, []);
 });

@@ -12,7 +12,7 @@ import type { StoreView } from '#manager/store/view.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { STEPS } from '#proto/types/volumes/steps.ts';
+import { PHASES } from '#proto/types/volumes/phases.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
 import { sized } from '#test/support/suite.ts';
@@ -88,7 +88,7 @@ function checkChange(view: StoreView, before: Volume, after: Volume): void {
   assert.ok(writers.length <= 1, 'one writer');
   const wasFinishing =
     before.operation &&
-    STEPS[before.operation.step].stored === 'finish' &&
+    PHASES[before.operation.step].stored === 'finish' &&
     before.operation.id === operation?.id;
   if (wasFinishing && operation?.step === before.operation?.step)
     assert.equal(writers.length, 0, 'no writer during the last copy');

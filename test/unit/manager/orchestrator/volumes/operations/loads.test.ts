@@ -20,7 +20,7 @@ function restore(cluster: OperatedCluster, ...items: RestoreItem[]): number {
   return cluster.request((view, context) => beginRestore(view, { items }, context)).operationId;
 }
 
-/** Returns a cluster whose volume `data` waits for its node in the step `load`. */
+/** Returns a cluster whose volume `data` waits for its node in the phase `load`. */
 function loading(): { cluster: OperatedCluster; db: ServiceId; id: number } {
   const cluster = new OperatedCluster();
   const db = cluster.database(['data'], DUMP);

@@ -99,13 +99,13 @@ for (const [shape, deploy] of Object.entries(SHAPES)) {
 
   test(`members as ${shape}: a scheduled backup begins when that of the member before has its copy`, (t) => {
     const cluster = members({ 'shoal.backup.schedule': '0 * * * *', 'shoal.backup.mode': 'pause' });
-    const steps = (): string[] => VOLUMES.flatMap((name) => cluster.volume(name).operation?.step ?? []);
+    const phases = (): string[] => VOLUMES.flatMap((name) => cluster.volume(name).operation?.step ?? []);
     cluster.stall('finish', 'upload');
     cluster.advance(5 * MINUTE_MS);
-    t.deepEqual(steps(), ['pause']);
+    t.deepEqual(phases(), ['pause']);
     cluster.stall('upload');
     cluster.advance(10_000);
-    t.deepEqual(steps(), ['upload', 'upload', 'upload']);
+    t.deepEqual(phases(), ['upload', 'upload', 'upload']);
   });
 
   test(`members as ${shape}: for a lost one, status advises starting its node, and then a reset`, (t) => {

@@ -112,7 +112,7 @@ for (const step of ['copy', 'finish'] as const)
     }
   });
 
-test('move: only a step without progress misses its deadline, also across a step of the clock', (t) => {
+test('move: only a phase without progress misses its deadline, also across a step of the clock', (t) => {
   const cluster = new OperatedCluster();
   cluster.database();
   cluster.stall('copy');

@@ -10,8 +10,8 @@ import type { StoreView } from '#manager/store/view.ts';
 import { assert } from '#proto/base/assert.ts';
 import type { SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
-import type { StoredStep } from '#proto/types/volumes/steps.ts';
-import { STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
+import type { StoredPhase } from '#proto/types/volumes/phases.ts';
+import { PHASES, withStoredPhase } from '#proto/types/volumes/phases.ts';
 import type { OperationKind, OperationStatus, VolumeOutcome } from '#proto/types/volumes/volume.ts';
 import { mount, ReportingCluster } from '../reporting-cluster.ts';
 
@@ -22,7 +22,7 @@ export const REPOSITORY: LabelMap = {
   'shoal.backup.password-secret': 'password',
 };
 
-/** A cluster in which a test decides when nodes finish the steps of operations. */
+/** A cluster in which a test decides when nodes finish the phases of operations. */
 export class OperatedCluster extends ReportingCluster {
   constructor() {
     super();
@@ -40,15 +40,15 @@ export class OperatedCluster extends ReportingCluster {
     return id;
   }
 
-  /** From now on, nodes work on these steps until `answer` reports for them. */
-  stall(...steps: StoredStep[]): void {
-    this.isStalled = ({ step }) => steps.includes(STEPS[step].stored);
+  /** From now on, nodes work on these phases until `answer` reports for them. */
+  stall(...phases: StoredPhase[]): void {
+    this.isStalled = ({ step }) => phases.includes(PHASES[step].stored);
   }
 
   answer(name: string, status: Partial<OperationStatus> = {}): void {
     this.changeVolume(name, ({ operation }) => {
       assert(operation !== undefined, `volume ${name} has an operation`);
-      const { id: operationId, step } = withStoredStep(operation);
+      const { id: operationId, step } = withStoredPhase(operation);
       const full = { operationId, step, isDone: !status.error, copiedBytes: 0, totalBytes: 0, ...status };
       return { operation: withStatus(operation, full, this.nowMs) };
     });
@@ -86,7 +86,7 @@ export class OperatedCluster extends ReportingCluster {
     const where = data === undefined ? 'no data' : `${data.nodeId} ${data.stamp.generation} ${data.state}`;
     return operation === undefined
       ? where
-      : `${where}, ${operation.kind} ${STEPS[operation.step].stored} ${operation.nodeId}`;
+      : `${where}, ${operation.kind} ${PHASES[operation.step].stored} ${operation.nodeId}`;
   }
 
   outcomeOf(name: string, kind: OperationKind): VolumeOutcome | undefined {

@@ -11,7 +11,7 @@ import { MINUTE_MS, OperatedCluster } from './operated-cluster.ts';
 
 const ROUND_MS = 5_000;
 
-/** The data is on a, whose daemon has ended. A failover stays in its first step. */
+/** The data is on a, whose daemon has ended. A failover stays in its first phase. */
 function withoutDaemon(): OperatedCluster {
   const cluster = new OperatedCluster();
   cluster.database(['data'], { 'shoal.volume.on-node-loss': 'standby' });

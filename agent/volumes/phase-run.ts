@@ -5,49 +5,49 @@ import type { Log } from '#proto/base/log.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import { isOlder } from '#proto/types/volumes/copies.ts';
+import { type OperationPhase, PHASES, withStoredPhase } from '#proto/types/volumes/phases.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
-import { type OperationStep, STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { OperationStatus, WriteMark } from '#proto/types/volumes/volume.ts';
 import { namesOf, readableData } from './access.ts';
 import { BrokenLogError } from './database/replay/replay-log.ts';
 import type { LocalVolume, StagingPaths, VolumeDisk } from './disk.ts';
+import { PauseOverrunError, type PhaseJob, type PhaseResult, type PhaseRunner } from './phase-runner.ts';
 import { replacementObstacle, standbyFaultOf } from './plan/admission.ts';
 import { hasData, isStagedFor } from './plan/next-change.ts';
-import { PauseOverrunError, type StepJob, type StepResult, type StepRunner } from './step-runner.ts';
 
-export type StepRunners = Readonly<
-  Record<Exclude<OperationStep, 'stop' | 'delete' | 'delete-copies'>, StepRunner>
+export type PhaseRunners = Readonly<
+  Record<Exclude<OperationPhase, 'stop' | 'delete' | 'delete-copies'>, PhaseRunner>
 >;
 
-export interface StepModules {
+export interface PhaseModules {
   readonly disk: VolumeDisk;
-  readonly runners: StepRunners;
+  readonly runners: PhaseRunners;
   readonly fetchImage: (image: TaskImage, signal: AbortSignal) => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-export interface StepListeners {
+export interface PhaseListeners {
   readonly onProgress: () => void;
   readonly onEnd: () => void;
   /** See `Marker.advanceIfWritten`. */
   readonly markWrites: () => Promise<WriteMark | undefined>;
 }
 
-/** Performs the current step of an operation once, and keeps its status. Disposing of it aborts the step and waits for it. */
-export class StepRun implements AsyncDisposable {
+/** Performs the current phase of an operation once, and keeps its status. Disposing of it aborts the phase and waits for it. */
+export class PhaseRun implements AsyncDisposable {
   readonly #volume: AssignedVolume;
   readonly #operation: AssignedOperation;
-  readonly #modules: StepModules & StepListeners;
+  readonly #modules: PhaseModules & PhaseListeners;
   readonly #aborting = new AbortController();
   readonly #ended: Promise<void>;
   #status: OperationStatus;
 
-  constructor(volume: AssignedVolume, operation: AssignedOperation, modules: StepModules & StepListeners) {
+  constructor(volume: AssignedVolume, operation: AssignedOperation, modules: PhaseModules & PhaseListeners) {
     this.#volume = volume;
     this.#operation = operation;
     this.#modules = modules;
-    const { id: operationId, step } = withStoredStep(operation);
+    const { id: operationId, step } = withStoredPhase(operation);
     this.#status = { operationId, step, isDone: false, copiedBytes: 0, totalBytes: 0 };
     this.#ended = this.#run();
   }
@@ -103,9 +103,9 @@ export class StepRun implements AsyncDisposable {
     onEnd();
   }
 
-  async #perform(signal: AbortSignal): Promise<StepResult> {
-    const { work } = STEPS[this.#operation.step];
-    assert(work !== undefined, 'a node performs no step of the leader');
+  async #perform(signal: AbortSignal): Promise<PhaseResult> {
+    const { work } = PHASES[this.#operation.step];
+    assert(work !== undefined, 'a node performs no phase of the leader');
     switch (work) {
       case 'fetch':
         return await this.#receive(signal);
@@ -124,8 +124,8 @@ export class StepRun implements AsyncDisposable {
     }
   }
 
-  /** Performs a step that reads this node's data. */
-  async #copyData(signal: AbortSignal): Promise<StepResult> {
+  /** Performs a phase that reads this node's data. */
+  async #copyData(signal: AbortSignal): Promise<PhaseResult> {
     const { disk } = this.#modules;
     const name = this.#volume.id;
     const { id, kind, step, stamp } = this.#operation;
@@ -140,7 +140,7 @@ export class StepRun implements AsyncDisposable {
     const result = await this.#callRunner({ ...paths, ...record }, signal);
     if (isStaged) return { ...result, ...record };
     signal.throwIfAborted();
-    const { completesStaging, isFinal } = STEPS[step];
+    const { completesStaging, isFinal } = PHASES[step];
     const later = completesStaging || isFinal ? await this.#modules.markWrites() : undefined;
     // A live upload may have taken hours, so it has only the writes from before its start for sure.
     if (!completesStaging) return { ...result, ...record };
@@ -150,7 +150,7 @@ export class StepRun implements AsyncDisposable {
   }
 
   /** Changes nothing, because the lost node may return. Managers that were restored may know only of an earlier copy. */
-  async #awaitTakeover(signal: AbortSignal): Promise<StepResult> {
+  async #awaitTakeover(signal: AbortSignal): Promise<PhaseResult> {
     const { disk } = this.#modules;
     const name = this.#volume.id;
     const { standby: wanted, stamp } = this.#operation;
@@ -170,7 +170,7 @@ export class StepRun implements AsyncDisposable {
   }
 
   /** Fills the staging folder with the next generation, or the next standby copy. */
-  async #receive(signal: AbortSignal): Promise<StepResult> {
+  async #receive(signal: AbortSignal): Promise<PhaseResult> {
     const { disk } = this.#modules;
     const name = this.#volume.id;
     const { id, kind, step, stamp, standby } = this.#operation;
@@ -184,11 +184,11 @@ export class StepRun implements AsyncDisposable {
         `the standby copy of volume ${name} is newer than the data, and stays: see "shoal status"`,
       );
     this.#requireNoPlainWriters(local);
-    if (!STEPS[step].holdsTasks) await this.#fetchImages(signal);
+    if (!PHASES[step].holdsTasks) await this.#fetchImages(signal);
     const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
     signal.throwIfAborted();
     this.#requireNoPlainWriters(local);
-    if (STEPS[step].completesStaging)
+    if (PHASES[step].completesStaging)
       await disk.completeStaging(name, {
         id,
         kind,
@@ -229,14 +229,14 @@ export class StepRun implements AsyncDisposable {
   }
 
   async #callRunner(
-    paths: StagingPaths & Pick<StepJob, 'isStaged' | 'mark'>,
+    paths: StagingPaths & Pick<PhaseJob, 'isStaged' | 'mark'>,
     signal: AbortSignal,
-  ): Promise<StepResult> {
+  ): Promise<PhaseResult> {
     const { disk, runners, onProgress } = this.#modules;
     const volume = this.#volume;
     const operation = this.#operation;
-    const runner = runners[operation.step as keyof StepRunners];
-    const note: StepJob['onProgress'] = ({ copiedBytes, totalBytes }) => {
+    const runner = runners[operation.step as keyof PhaseRunners];
+    const note: PhaseJob['onProgress'] = ({ copiedBytes, totalBytes }) => {
       this.#status = { ...this.#status, copiedBytes, totalBytes };
       onProgress();
     };

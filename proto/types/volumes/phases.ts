@@ -1,11 +1,11 @@
-/* The steps of operations on volumes. The leader and the nodes both follow these tables. */
+/* The phases of operations on volumes. The leader and the nodes both follow these tables. */
 
-/** The name of a step in the store, in reports and in the API. Its meaning depends on the operation. */
-export type StoredStep = 'copy' | 'stop' | 'finish' | 'upload' | 'replay' | 'load';
+/** The name of a phase in the store, in reports and in the API. Its meaning depends on the operation. */
+export type StoredPhase = 'copy' | 'stop' | 'finish' | 'upload' | 'replay' | 'load';
 
-interface StepRule {
-  readonly stored: StoredStep;
-  /** What the operation's node does; absent in a step of the leader. */
+interface PhaseRule {
+  readonly stored: StoredPhase;
+  /** What the operation's node does; absent in a phase of the leader. */
   readonly work?: 'fetch' | 'read' | 'take-over' | 'replay' | 'load' | 'delete';
   /** No bound task starts. */
   readonly holdsTasks?: true;
@@ -55,12 +55,12 @@ const RULES = {
   delete: { stored: 'finish', work: 'delete', holdsTasks: true, isFinal: true, ...BRIEF },
   /** The same, except for the folder that has the data. */
   'delete-copies': { stored: 'finish', work: 'delete', isFinal: true, ...BRIEF },
-} as const satisfies Record<string, StepRule>;
+} as const satisfies Record<string, PhaseRule>;
 
-export type OperationStep = keyof typeof RULES;
-export const STEPS: Readonly<Record<OperationStep, StepRule>> = RULES;
+export type OperationPhase = keyof typeof RULES;
+export const PHASES: Readonly<Record<OperationPhase, PhaseRule>> = RULES;
 
-/** The steps in their order. A backup in mode `live` and the removal of an unused volume begin at the last. */
+/** The phases in their order. A backup in mode `live` and the removal of an unused volume begin at the last. */
 export const COURSES = {
   move: ['receive', 'stop', 'receive-rest'],
   backup: ['prepare', 'stop', 'copy-rest', 'upload'],
@@ -75,7 +75,7 @@ export const COURSES = {
   reset: ['stop'],
   remove: ['stop', 'delete'],
   removeCopies: ['delete-copies'],
-} as const satisfies Record<string, readonly OperationStep[]>;
+} as const satisfies Record<string, readonly OperationPhase[]>;
 
 export type Course = keyof typeof COURSES;
 
@@ -88,14 +88,14 @@ interface Chooser {
   readonly logTarget?: object;
 }
 
-export function stepsOf({
+export function phasesOf({
   kind,
   pausesWith,
   sparesData,
   load,
   replay,
   logTarget,
-}: Chooser): readonly OperationStep[] {
+}: Chooser): readonly OperationPhase[] {
   if (load) return COURSES.loadDump;
   if (kind === 'failover' && replay) return COURSES.replayedFailover;
   if (kind === 'restore' && logTarget) return COURSES.replayedRestore;
@@ -103,15 +103,17 @@ export function stepsOf({
   return kind === 'remove' && sparesData ? COURSES.removeCopies : COURSES[kind];
 }
 
-/** Returns undefined in the last step. */
-export function nextStepOf(operation: Chooser & { readonly step: OperationStep }): OperationStep | undefined {
-  const steps = stepsOf(operation);
-  return steps[steps.indexOf(operation.step) + 1];
+/** Returns undefined in the last phase. */
+export function nextPhaseOf(
+  operation: Chooser & { readonly step: OperationPhase },
+): OperationPhase | undefined {
+  const phases = phasesOf(operation);
+  return phases[phases.indexOf(operation.step) + 1];
 }
 
-/** Returns an operation with the name under which its step is stored. */
-export function withStoredStep<Operation extends { readonly step: OperationStep }>(
+/** Returns an operation with the name under which its phase is stored. */
+export function withStoredPhase<Operation extends { readonly step: OperationPhase }>(
   operation: Operation,
-): Omit<Operation, 'step'> & { readonly step: StoredStep } {
-  return { ...operation, step: STEPS[operation.step].stored };
+): Omit<Operation, 'step'> & { readonly step: StoredPhase } {
+  return { ...operation, step: PHASES[operation.step].stored };
 }

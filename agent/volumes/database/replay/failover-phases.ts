@@ -2,18 +2,18 @@ import type { Clock } from '#proto/base/clock.ts';
 import { refused } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { VolumeDisk } from '../../disk.ts';
-import type { StepJob, StepRunner } from '../../step-runner.ts';
+import type { PhaseJob, PhaseRunner } from '../../phase-runner.ts';
 import type { ChainFolders } from '../follower/chain-folders.ts';
 import type { Followers } from '../follower/followers.ts';
 import type { LogDriver } from '../log-driver.ts';
 import { standbyCopyOf } from './copy-paths.ts';
 import { BrokenLogError } from './replay-log.ts';
 
-/* The steps of a failover whose volumes may hold a database. */
+/* The phases of a failover whose volumes may hold a database. */
 
 export interface FailoverModules {
   /** See `Leases.waitOut`. */
-  readonly waitOut: StepRunner;
+  readonly waitOut: PhaseRunner;
   readonly followers: Pick<Followers, 'close' | 'hasLostServer'>;
   readonly folders: Pick<ChainFolders, 'logPathOf'>;
   readonly driver: Pick<LogDriver, 'replay' | 'tidy'>;
@@ -26,7 +26,7 @@ export interface FailoverModules {
 
 const LOOK_EVERY_MS = 200;
 
-export function failoverRunners(modules: FailoverModules): Record<'outlast-lease' | 'replay', StepRunner> {
+export function failoverRunners(modules: FailoverModules): Record<'outlast-lease' | 'replay', PhaseRunner> {
   return {
     async 'outlast-lease'(job) {
       await outlastLease(job, modules);
@@ -38,8 +38,8 @@ export function failoverRunners(modules: FailoverModules): Record<'outlast-lease
   };
 }
 
-/** The next step stops the follower, after which the old server confirms no commit. A server that it cannot reach is unlikely to serve reads. */
-async function outlastLease(job: StepJob, { waitOut, followers, clock }: FailoverModules): Promise<void> {
+/** The next phase stops the follower, after which the old server confirms no commit. A server that it cannot reach is unlikely to serve reads. */
+async function outlastLease(job: PhaseJob, { waitOut, followers, clock }: FailoverModules): Promise<void> {
   const { volume = '', chainId = '', mayHurry } = job.operation.replay ?? {};
   const ended = new AbortController();
   const signal = AbortSignal.any([job.signal, ended.signal]);
@@ -54,7 +54,7 @@ async function outlastLease(job: StepJob, { waitOut, followers, clock }: Failove
 }
 
 /** A slot without a follower would keep all log. The data's node drops it, too, but only in a database that still has the label. */
-async function tidy({ volume }: StepJob, { driver, disk, log }: FailoverModules): Promise<void> {
+async function tidy({ volume }: PhaseJob, { driver, disk, log }: FailoverModules): Promise<void> {
   const copy = standbyCopyOf(volume, disk, [volume.id]);
   if (copy === undefined) return;
   await driver.tidy(copy).catch((err: unknown) => {
@@ -62,7 +62,7 @@ async function tidy({ volume }: StepJob, { driver, disk, log }: FailoverModules)
   });
 }
 
-async function replay(job: StepJob, modules: FailoverModules): ReturnType<StepRunner> {
+async function replay(job: PhaseJob, modules: FailoverModules): ReturnType<PhaseRunner> {
   const { followers, folders, driver, disk, forgetListings } = modules;
   const { volume, operation, signal } = job;
   const key = { volume: volume.id, chainId: operation.replay?.chainId ?? '' };

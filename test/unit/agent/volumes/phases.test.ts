@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { SourceRequest } from '#agent/volumes/node-volumes.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
+import type { PhaseJob } from '#agent/volumes/phase-runner.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { dataOf, OTHER, operationOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
@@ -9,7 +9,7 @@ import { NodeLab } from './node-lab.ts';
 const never = new AbortController().signal;
 const WRITER = { id: 'c1', name: 'shell', isRunning: true, writes: true };
 const TASK = { ...WRITER, name: 'db.1.a', taskId: 'a' as TaskId };
-const REQUEST: SourceRequest = { volume: 'db', operationId: 1, step: 'copy', peer: OTHER };
+const REQUEST: SourceRequest = { volume: 'db', operationId: 1, phase: 'copy', peer: OTHER };
 
 function incoming(...args: Parameters<typeof operationOf>): AssignedVolume {
   return volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf(...args) });
@@ -19,15 +19,15 @@ function here(operation: AssignedOperation): AssignedVolume {
   return volumeOf(dataOf(1), { operation });
 }
 
-test('steps: a move fetches the images first, and runs each step once', async (t) => {
+test('phases: a move fetches the images first, and runs each phase once', async (t) => {
   await using lab = new NodeLab();
-  for (const step of ['receive', 'receive', 'stop', 'receive-rest', 'receive-rest'] as const)
-    await lab.assign(incoming('move', step, { images: [{ image: 'postgres:15' }] }));
+  for (const phase of ['receive', 'receive', 'stop', 'receive-rest', 'receive-rest'] as const)
+    await lab.assign(incoming('move', phase, { images: [{ image: 'postgres:15' }] }));
   t.deepEqual(lab.work, ['postgres:15', 'move receive', 'move receive-rest']);
   t.like(lab.reported?.status, { operationId: 1, step: 'finish', isDone: true });
 });
 
-test('steps: an image that cannot be fetched fails a move, but not a restore', async (t) => {
+test('phases: an image that cannot be fetched fails a move, but not a restore', async (t) => {
   await using lab = new NodeLab();
   lab.imageError = new Error('no such image');
   const images = [{ image: 'postgres:15' }];
@@ -37,7 +37,7 @@ test('steps: an image that cannot be fetched fails a move, but not a restore', a
   t.true(lab.reported?.status?.isDone);
 });
 
-test('steps: progress is reported once a second, and the end at once', async (t) => {
+test('phases: progress is reported once a second, and the end at once', async (t) => {
   await using lab = new NodeLab();
   lab.runner = async ({ onProgress }) => {
     for (let copiedBytes = 1; copiedBytes <= 250; copiedBytes++) {
@@ -55,9 +55,9 @@ test('steps: progress is reported once a second, and the end at once', async (t)
   );
 });
 
-test('steps: the staging folder of a cancelled operation is deleted only after its runner has ended', async (t) => {
+test('phases: the staging folder of a cancelled operation is deleted only after its runner has ended', async (t) => {
   await using lab = new NodeLab();
-  const [started, ended] = [Promise.withResolvers<StepJob>(), Promise.withResolvers<object>()];
+  const [started, ended] = [Promise.withResolvers<PhaseJob>(), Promise.withResolvers<object>()];
   lab.runner = (job) => {
     started.resolve(job);
     return ended.promise;
@@ -71,7 +71,7 @@ test('steps: the staging folder of a cancelled operation is deleted only after i
   t.deepEqual(await lab.disk.read('db'), { asides: [] });
 });
 
-test('steps: a restore that was complete before a restart reports its backup without running again', async (t) => {
+test('phases: a restore that was complete before a restart reports its backup without running again', async (t) => {
   await using lab = new NodeLab();
   const backup = { id: 'b1', atMs: 5, sizeBytes: 7 };
   lab.runner = async () => ({ backup });
@@ -81,7 +81,7 @@ test('steps: a restore that was complete before a restart reports its backup wit
   t.deepEqual([lab.work, lab.reported?.status?.backup], [['restore download'], backup]);
 });
 
-test('steps: a target whose folder is a mount point fails before it copies', async (t) => {
+test('phases: a target whose folder is a mount point fails before it copies', async (t) => {
   await using lab = new NodeLab();
   lab.disk.mountAt('db');
   await lab.assign(incoming('move', 'receive'));
@@ -109,7 +109,7 @@ test('backup: `finish` fails with the names of the containers that write', async
   t.deepEqual([lab.work, lab.disk.claims.get('db')?.isFrozen], [['backup prepare'], true]);
 });
 
-test('source: the target may read once the assignments have reached the step', async (t) => {
+test('source: the target may read once the assignments have reached the phase', async (t) => {
   await using lab = await new NodeLab().withData();
   const source = lab.volumes.source(REQUEST, never);
   await lab.clock.advance(5_000);
@@ -117,13 +117,13 @@ test('source: the target may read once the assignments have reached the step', a
   t.is((await source).dataPath, lab.disk.dataPath('db'));
 });
 
-test('source: another node, operation, step or volume is refused', async (t) => {
+test('source: another node, operation, phase or volume is refused', async (t) => {
   await using lab = await new NodeLab().withData();
   await lab.assign(here(operationOf('move', 'receive', { nodeId: OTHER })));
   const wrongs = [
     { peer: 'node3' as NodeId },
     { operationId: 2 },
-    { step: 'finish' },
+    { phase: 'finish' },
     { volume: '../db' },
   ] as const;
   const refusals = wrongs.map((wrong) =>
@@ -133,10 +133,10 @@ test('source: another node, operation, step or volume is refused', async (t) => 
   await Promise.all(refusals);
 });
 
-test('source: `finish` is refused while a container writes, and any step if the data is missing', async (t) => {
+test('source: `finish` is refused while a container writes, and any phase if the data is missing', async (t) => {
   await using lab = await new NodeLab().withData();
   await lab.assign(here(operationOf('move', 'receive-rest', { nodeId: OTHER })));
-  const finish = () => lab.volumes.source({ ...REQUEST, step: 'finish' }, never);
+  const finish = () => lab.volumes.source({ ...REQUEST, phase: 'finish' }, never);
   lab.disk.setContainers('db', [WRITER]);
   await t.throwsAsync(finish, { message: /write to it: shell/ });
   lab.disk.loseData('db');
