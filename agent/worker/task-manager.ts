@@ -14,7 +14,7 @@ import {
   trafficStatus,
   waitingStatus,
 } from '../task/status.ts';
-import { nextStep, type Step, type TaskAction } from '../task/step.ts';
+import { nextTransition, type TaskAction, type Transition } from '../task/transition.ts';
 import { watchTraffic } from './traffic-watch.ts';
 
 const TEMPORARY_RETRY_MS = 1_000;
@@ -35,8 +35,8 @@ export interface TaskManagerModules {
 }
 
 /**
- * Executes one task: performs the step that `nextStep` returns, reports the new state, and repeats. A changed assignment
- * interrupts the running step only if `nextStep` now returns a different step.
+ * Executes one task: performs the transition that `nextTransition` returns, reports the new state, and repeats. A changed assignment
+ * interrupts the running transition only if `nextTransition` now returns a different transition.
  */
 export class TaskManager implements AsyncDisposable {
   readonly #modules: TaskManagerModules;
@@ -107,8 +107,8 @@ export class TaskManager implements AsyncDisposable {
     if (this.#task.desired >= TaskState.Shutdown) this.#leavingSinceMs ??= this.#modules.clock.monotonicMs();
   }
 
-  #next(): Step {
-    return nextStep({
+  #next(): Transition {
+    return nextTransition({
       observed: this.#status.state,
       task: this.#task,
       ...(this.#leavingSinceMs === undefined ? {} : { leavingSinceMs: this.#leavingSinceMs }),
@@ -119,11 +119,11 @@ export class TaskManager implements AsyncDisposable {
 
   async #run(): Promise<void> {
     while (!this.#closing.signal.aborted) {
-      const step = this.#next();
-      if (step.kind === 'mark')
-        this.#move(statusInState(this.#status, step.to, this.#modules.clock.wallMs()));
-      else if (step.kind === 'rest') await this.#rest(step.untilMs);
-      else await this.#perform(step.action, step.to);
+      const transition = this.#next();
+      if (transition.kind === 'mark')
+        this.#move(statusInState(this.#status, transition.to, this.#modules.clock.wallMs()));
+      else if (transition.kind === 'rest') await this.#rest(transition.untilMs);
+      else await this.#perform(transition.action, transition.to);
     }
   }
 
@@ -158,15 +158,16 @@ export class TaskManager implements AsyncDisposable {
   }
 
   /**
-   * Aborts the running action when it is no longer the next step, for example the wait for the exit of a task that must
+   * Aborts the running action when it is no longer the next transition, for example the wait for the exit of a task that must
    * leave.
    */
   async #watchOvertaken(action: TaskAction, overtaken: AbortController): Promise<void> {
     const ended = onceAborted(overtaken.signal);
     while (!overtaken.signal.aborted) {
       await Promise.race([this.#changed.promise, ended]);
-      const step = this.#next();
-      if (step.kind !== 'perform' || step.action !== action) overtaken.abort(new Error('overtaken'));
+      const transition = this.#next();
+      if (transition.kind !== 'perform' || transition.action !== action)
+        overtaken.abort(new Error('overtaken'));
     }
   }
 
@@ -298,14 +299,14 @@ export class TaskManager implements AsyncDisposable {
   }
 
   /**
-   * Stores a new status. First applies any following `mark` steps, which only change the state, because each stored status
+   * Stores a new status. First applies any following `mark` transitions, which only change the state, because each stored status
    * costs a disk write.
    */
   #move(status: TaskStatus): void {
     this.#failedTries = 0;
     this.#status = this.#redated(status);
-    for (let step = this.#next(); step.kind === 'mark'; step = this.#next())
-      this.#status = statusInState(this.#status, step.to, this.#modules.clock.wallMs());
+    for (let transition = this.#next(); transition.kind === 'mark'; transition = this.#next())
+      this.#status = statusInState(this.#status, transition.to, this.#modules.clock.wallMs());
     this.#modules.saved(this.#status);
   }
 

@@ -8,11 +8,11 @@ export async function afterTrial(
   signal: AbortSignal,
 ): Promise<void> {
   const ended = new AbortController();
-  const step = (): undefined => {
+  const iterate = (): undefined => {
     if (!isTrial(modules.store.view().cluster)) ended.abort();
   };
   await runDuty(
-    { name: 'trial', tables: ['cluster'], step },
+    { name: 'trial', tables: ['cluster'], iterate },
     modules,
     AbortSignal.any([signal, ended.signal]),
   );

@@ -10,17 +10,17 @@ import type { Store, StoreEvent } from '../store/view.ts';
 export interface Duty {
   /** For the log and the metric. */
   readonly name: string;
-  /** A change of these tables causes a step. */
+  /** A change of these tables causes an iteration. */
   readonly tables?: readonly TableName[];
   /** So does an event for which this returns true. It sees every event. */
   concerns?(event: StoreEvent): boolean;
-  /** For other causes of a step. */
+  /** For other causes of an iteration. */
   readonly wake?: WakeSignal;
-  /** The least time between two steps, so that changes are handled together. */
+  /** The least time between two iterations, so that changes are handled together. */
   readonly pauseMs?: number;
   readonly retryMs?: number;
-  /** Returns the time until the next step. It may be repeated at any moment, also by another leader. */
-  step(): Promise<number | undefined> | Promise<void> | number | undefined;
+  /** Returns the time until the next iteration. It may be repeated at any moment, also by another leader. */
+  iterate(): Promise<number | undefined> | Promise<void> | number | undefined;
 }
 
 export interface DutyModules {
@@ -30,18 +30,18 @@ export interface DutyModules {
   readonly metrics?: Metrics;
 }
 
-/** Longest pause between two steps, so that a step of the clock and an upgraded manager are noticed. */
+/** Longest pause between two iterations, so that a step of the clock and an upgraded manager are noticed. */
 const PAUSE_MS_MAX = 60_000;
 const RETRY_MS = 1_000;
 
-/** Takes the steps of a duty until the signal aborts, which happens when this manager stops leading. Never rejects. */
+/** Runs the iterations of a duty until the signal aborts, which happens when this manager stops leading. Never rejects. */
 export async function runDuty(
   duty: Duty,
   { store, clock, log, metrics }: DutyModules,
   signal: AbortSignal,
 ): Promise<void> {
   const { name, tables = [], wake = new WakeSignal(), pauseMs = 0, retryMs = RETRY_MS } = duty;
-  const steps = metrics?.counter(
+  const iterations = metrics?.counter(
     'shoal_leader_duty_steps_total',
     'Steps of the work that the leader does beside its passes',
     ['duty', 'result'],
@@ -52,15 +52,15 @@ export async function runDuty(
   for (let isCurrent = false; !signal.aborted;) {
     let waitMs = retryMs;
     try {
-      // A new leader may not have applied the last steps of the one before.
+      // A new leader may not have applied the last changes of the one before.
       if (!isCurrent) await store.readBarrier(signal);
       isCurrent = true;
-      waitMs = Math.min((await duty.step()) ?? PAUSE_MS_MAX, PAUSE_MS_MAX);
-      steps?.inc(1, { duty: name, result: 'done' });
+      waitMs = Math.min((await duty.iterate()) ?? PAUSE_MS_MAX, PAUSE_MS_MAX);
+      iterations?.inc(1, { duty: name, result: 'done' });
     } catch (err) {
       if (signal.aborted) return;
       const isConflict = codeOf(err) === 'OUT_OF_SEQUENCE';
-      steps?.inc(1, { duty: name, result: isConflict ? 'conflict' : 'failed' });
+      iterations?.inc(1, { duty: name, result: isConflict ? 'conflict' : 'failed' });
       if (!isConflict) log.warn('a duty of the leader has failed, retrying', { duty: name, err });
     }
     if (pauseMs > 0) await clock.sleep(pauseMs, signal).catch(() => undefined);

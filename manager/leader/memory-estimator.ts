@@ -33,7 +33,7 @@ export class MemoryEstimator implements Duty {
     this.#modules = modules;
   }
 
-  async step(): Promise<number> {
+  async iterate(): Promise<number> {
     const { store } = this.#modules;
     const view = store.view();
     const changes = this.#dropRemoved(view);

@@ -8,21 +8,21 @@ export interface NodeKeeperModules extends DutyModules {
   readonly membership: Pick<Membership, 'transferLeadership'>;
 }
 
-/** A reboot waits for tasks and for times, which cause no step. */
+/** A reboot waits for tasks and for times, which cause no iteration. */
 const POLL_EVERY_MS = 500;
 const PAUSE_MS = 50;
 
 /** Carries out a switch to or from WireGuard, and requested reboots, while this manager leads. */
 export function keepNodes(modules: NodeKeeperModules, signal: AbortSignal): Promise<void> {
-  const step = (): Promise<number | undefined> => takeStep(modules);
+  const iterate = (): Promise<number | undefined> => runIteration(modules);
   return runDuty(
-    { name: 'nodes', tables: ['node', 'cluster', 'network'], pauseMs: PAUSE_MS, step },
+    { name: 'nodes', tables: ['node', 'cluster', 'network'], pauseMs: PAUSE_MS, iterate },
     modules,
     signal,
   );
 }
 
-async function takeStep({
+async function runIteration({
   store,
   clock,
   log,

@@ -25,9 +25,9 @@ export async function syncRaftMembership(modules: RoleKeeperModules, signal: Abo
   const absences = new UnreachableManagers();
   using stack = new DisposableStack();
   stack.defer(modules.consensus.onMembers(() => wake.up()));
-  const step = (): Promise<number> => doDuties(modules, absences).then(() => POLL_EVERY_MS);
+  const iterate = (): Promise<number> => doDuties(modules, absences).then(() => POLL_EVERY_MS);
   await runDuty(
-    { name: 'raft-membership', tables: ['node'], wake, retryMs: RETRY_MS, step },
+    { name: 'raft-membership', tables: ['node'], wake, retryMs: RETRY_MS, iterate },
     modules,
     signal,
   );

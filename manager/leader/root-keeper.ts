@@ -1,4 +1,4 @@
-import { clusterAfterStep, rotationStep } from '../ca/rotation-step.ts';
+import { clusterAfterTransition, rotationTransition } from '../ca/rotation-transition.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreEvent } from '../store/view.ts';
 import { type DutyModules, runDuty } from './duty.ts';
@@ -6,32 +6,32 @@ import { type DutyModules, runDuty } from './duty.ts';
 /** Changes within this time are checked together: each check reads all nodes. */
 const PAUSE_MS = 50;
 
-/** Takes the steps of root rotations while this manager leads. Runs until the signal aborts. */
+/** Takes the transitions of root rotations while this manager leads. Runs until the signal aborts. */
 export function advanceRootRotations(modules: DutyModules, signal: AbortSignal): Promise<void> {
   const concerns = ({ table }: StoreEvent): boolean =>
-    (table === 'node' || table === 'cluster') && hasSteps(modules.store);
+    (table === 'node' || table === 'cluster') && hasTransitions(modules.store);
   return runDuty(
-    { name: 'root-rotation', concerns, pauseMs: PAUSE_MS, step: () => takeStep(modules) },
+    { name: 'root-rotation', concerns, pauseMs: PAUSE_MS, iterate: () => runIteration(modules) },
     modules,
     signal,
   );
 }
 
-function hasSteps(store: DutyModules['store']): boolean {
+function hasTransitions(store: DutyModules['store']): boolean {
   const { cluster } = store.view();
   return cluster !== undefined && (cluster.rootRotation ?? cluster.rootCa.crossSigned) !== undefined;
 }
 
-async function takeStep({ store, log }: DutyModules): Promise<void> {
+async function runIteration({ store, log }: DutyModules): Promise<void> {
   const { cluster, nodes } = store.view();
-  if (cluster === undefined || !hasSteps(store)) return;
-  const step = rotationStep(cluster, [...nodes.all()]);
-  if (step === undefined) return;
+  if (cluster === undefined || !hasTransitions(store)) return;
+  const transition = rotationTransition(cluster, [...nodes.all()]);
+  if (transition === undefined) return;
   const { id, version, settingsVersion = version } = cluster;
-  const next = clusterAfterStep({ ...withoutStoredFields(cluster), settingsVersion }, step);
+  const next = clusterAfterTransition({ ...withoutStoredFields(cluster), settingsVersion }, transition);
   await store.update({
     expects: [{ table: 'cluster', id, version }],
     changes: [{ kind: 'putCluster', cluster: next }],
   });
-  log.info('root rotation: took a step', { step });
+  log.info('root rotation: took a step', { step: transition });
 }

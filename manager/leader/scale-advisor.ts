@@ -53,8 +53,8 @@ export class ScaleAdvisor implements LeaderInput, Duty {
     return () => void this.#listeners.delete(changed);
   }
 
-  /** Returns the time until the next step. */
-  step(): number {
+  /** Returns the time until the next iteration. */
+  iterate(): number {
     const due = new Set<ServiceId>();
     const followed = new Set<ServiceId>();
     for (const service of this.#modules.store.view().services.all()) {

@@ -143,7 +143,7 @@ function needsNewFiles(view: StoreView, service: Service): boolean {
 function lastRollbackTo(view: StoreView, service: Service, mount: Mount): Deployment | undefined {
   const { name, task } = service.spec;
   const stack = stackOf(service) ?? '';
-  // The first one counts in any stage: a deployment that changes no service passes them all in one step.
+  // The first one counts in any stage: a deployment that changes no service passes them all in one transition.
   const queued = view.deployments.unfinishedOf(stack).slice(1);
   return view.deployments.byStack(stack).findLast((deployment) => {
     const { id, spec, status } = deployment;

@@ -22,7 +22,7 @@ export interface TesterModules extends DutyModules, CatalogModules {
   readonly random: Random;
 }
 
-/** A test in progress depends on tasks and measured loads, which change too often to cause steps. */
+/** A test in progress depends on tasks and measured loads, which change too often to cause iterations. */
 const POLL_MS = 500;
 const PAUSE_MS = 100;
 const READ_MS_MAX = 5 * MINUTE_MS;
@@ -33,22 +33,22 @@ export function keepRestoresTested(modules: TesterModules, signal: AbortSignal):
     event.table === 'service' &&
     [event.row, event.previous].some((each) => settingsOf(each?.spec).testSchedule);
   const electedMs = modules.clock.monotonicMs();
-  const step = async (): Promise<number> => {
+  const iterate = async (): Promise<number> => {
     const view = modules.store.view();
     let waitMs = Infinity;
     for (const stack of testedStacksOf(view))
-      waitMs = Math.min(waitMs, await takeStep(stack, electedMs, modules, signal));
+      waitMs = Math.min(waitMs, await takeTransition(stack, electedMs, modules, signal));
     return waitMs;
   };
   return runDuty(
-    { name: 'restore-tests', tables: ['restoreTest'], concerns, pauseMs: PAUSE_MS, step },
+    { name: 'restore-tests', tables: ['restoreTest'], concerns, pauseMs: PAUSE_MS, iterate },
     modules,
     signal,
   );
 }
 
-/** Returns the time until the stack's next step. `electedMs` is on the monotonic clock. */
-async function takeStep(
+/** Returns the time until the stack's next transition. `electedMs` is on the monotonic clock. */
+async function takeTransition(
   stack: string,
   electedMs: number,
   modules: TesterModules,

@@ -1,7 +1,7 @@
 import { retry } from '#proto/base/backoff.ts';
 import { codeOf } from '#proto/base/errors.ts';
 
-/** More than the three steps of a root rotation, each of which can conflict with an update of the swarm's settings. */
+/** More than the three transitions of a root rotation, each of which can conflict with an update of the swarm's settings. */
 const TRIES_MAX = 5;
 
 /** Runs a read-then-write change, and retries it on OUT_OF_SEQUENCE: a row that it read was changed before the write. */

@@ -9,7 +9,7 @@ import { credentialsWhere, isKept, removalOf } from './rows.ts';
  */
 export function removeExpiredCredentials(modules: DutyModules, signal: AbortSignal): Promise<void> {
   const { store, clock } = modules;
-  const step = async (): Promise<void> => {
+  const iterate = async (): Promise<void> => {
     const expired = credentialsWhere(store.view(), (row) => !isKept(row, clock.wallMs()));
     const tokens = withChainedMakers(store.view());
     const puts = tokens.map((credential): Change => ({ kind: 'putCredential', credential }));
@@ -18,5 +18,5 @@ export function removeExpiredCredentials(modules: DutyModules, signal: AbortSign
     const changes = [...puts, ...expired.map(removalOf)];
     if (changes.length > 0) await store.update({ expects, changes });
   };
-  return runDuty({ name: 'expired-credentials', step }, modules, signal);
+  return runDuty({ name: 'expired-credentials', iterate }, modules, signal);
 }

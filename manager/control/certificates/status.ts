@@ -15,7 +15,7 @@ import {
   acmeContextOf,
   isFromDirectory,
   orderNeededAtMs,
-} from '../../orchestrator/certificates/steps.ts';
+} from '../../orchestrator/certificates/transitions.ts';
 import {
   type Wanted,
   type WantedFromSecret,

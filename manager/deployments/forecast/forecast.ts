@@ -46,7 +46,7 @@ export async function forecast(
   copy.write([...largerBatches(before, copy.view()), ...tunnelReports(copy.view())]);
   for (let passes = 0; passes < PASSES_MAX; passes++) {
     signal.throwIfAborted();
-    if (!cluster.step()) return true;
+    if (!cluster.iterate()) return true;
     await yieldToEventLoop();
   }
   return false;
@@ -128,7 +128,7 @@ class ForecastCluster {
   /**
    * Runs a pass if one is due, else simulates the nodes' reports, else advances the time. Returns false when all is done.
    */
-  step(): boolean {
+  iterate(): boolean {
     const planned = this.#reconcile();
     // Stop before tasks that find no node make the update miss its deadline, so that the plan shows these tasks as waiting.
     if (planned.some(stopsUpdate)) return false;

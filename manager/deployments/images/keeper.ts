@@ -50,7 +50,7 @@ export class ImageKeeper {
       name: 'image-copies',
       wake: this.#wake,
       pauseMs: PAUSE_MS,
-      step: () => this.#runRound(signal),
+      iterate: () => this.#runRound(signal),
     };
     return runDuty({ ...duty, concerns: (event) => this.#record(event) }, this.#modules, signal);
   }

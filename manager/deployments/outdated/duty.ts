@@ -20,7 +20,7 @@ export function dailyImageCheck({ store, clock, imageChecks }: Modules, signal: 
   /** Monotonic. */
   let [allAtMs, retryAtMs] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY];
   const hasFailed = (uses: readonly TagUse[]): boolean => uses.some((use) => imageChecks.of(use)?.mayPass);
-  const step = async (): Promise<void> => {
+  const iterate = async (): Promise<void> => {
     const [view, nowMs] = [store.view(), clock.monotonicMs()];
     if (swarmSettingsOf(view.cluster?.spec).imageCheck !== 'daily' || nowMs < Math.min(allAtMs, retryAtMs))
       return;
@@ -30,5 +30,5 @@ export function dailyImageCheck({ store, clock, imageChecks }: Modules, signal: 
     retryAtMs = nowMs + RETRY_MS;
     await imageChecks.check(due.flat(), new Map(), signal);
   };
-  return { name: 'image-check', tables: ['cluster'], step };
+  return { name: 'image-check', tables: ['cluster'], iterate };
 }

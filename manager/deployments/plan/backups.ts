@@ -23,8 +23,8 @@ import {
 } from '../../orchestrator/volumes/operations/operation.ts';
 import type { StoreView } from '../../store/view.ts';
 import { fail } from './going-back.ts';
-import type { Step, StepInput } from './step.ts';
-import { enter } from './step.ts';
+import type { Transition, TransitionInput } from './transition.ts';
+import { enter } from './transition.ts';
 
 /* The stage `backing-up`. The volumes' rows tell how far it is, so a new leader repeats no backup. */
 
@@ -61,7 +61,7 @@ export function volumesToBackUp(view: StoreView, deployment: Pick<Deployment, 's
   return dataOfStack(view, deployment).filter((volume) => needsBackup(view, volume));
 }
 
-export function awaitBackups(input: StepInput): Step {
+export function awaitBackups(input: TransitionInput): Transition {
   const { view, deployment, nowMs } = input;
   const { stack, number, status } = deployment;
   const volumes = volumesToBackUp(view, deployment);
@@ -85,7 +85,7 @@ function backupOf({ status }: Deployment, volume: Volume): VolumeOutcome | undef
   return outcome && outcome.startedAtMs >= status.stageSinceMs ? outcome : undefined;
 }
 
-function errorOf({ view, deployment, nowMs }: StepInput, volume: Placed): string | undefined {
+function errorOf({ view, deployment, nowMs }: TransitionInput, volume: Placed): string | undefined {
   const outcome = backupOf(deployment, volume);
   if (outcome !== undefined) return outcome.error;
   if (majorOperationOf(volume) === undefined) return whyNoBackup(view, volume);
@@ -98,7 +98,7 @@ function givenUpAtMs(volume: Volume): number {
   return progressAtMs + STOP_WAIT_MS_MAX;
 }
 
-function afterBackups(input: StepInput, volumes: readonly Placed[]): Step {
+function afterBackups(input: TransitionInput, volumes: readonly Placed[]): Transition {
   const { view, deployment, nowMs } = input;
   const { status } = deployment;
   if (volumes.length === 0) return { status: enter(input, 'updating') };

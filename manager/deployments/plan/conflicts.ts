@@ -11,7 +11,7 @@ import type { Change } from '../../store/changes.ts';
 import { whyUnreadable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { interferenceWith } from './interference.ts';
-import type { StepInput } from './step.ts';
+import type { TransitionInput } from './transition.ts';
 
 /* Checks a spec against the cluster just before it is written: what was true at the submission may have changed. */
 
@@ -30,7 +30,7 @@ export function surroundingsOf(view: StoreView, names: readonly string[]): Surro
 
 /** Returns why a spec cannot be written; undefined if it can. */
 export function whyUnwritable(
-  { view, nowMs }: StepInput,
+  { view, nowMs }: TransitionInput,
   spec: ServiceSpec,
   { own, routes }: Surroundings,
 ): string | undefined {
@@ -106,7 +106,7 @@ export function mustMakeWay(view: StoreView, leaving: Service, spec: ServiceSpec
  * not the port or volume that the deployment has given to the other one.
  */
 export function hindersRollback(
-  { view, deployment }: StepInput,
+  { view, deployment }: TransitionInput,
   service: Service,
   before: ServiceSpec,
 ): boolean {

@@ -17,13 +17,13 @@ import { restore } from './going-back.ts';
 import { awaitImages, awaitRemoval, begin, update } from './going-forward.ts';
 import { awaitOldVersions } from './old-versions.ts';
 import { awaitedSteps } from './spared.ts';
-import { endedStatus, finish, type Step, type StepInput, withStatus } from './step.ts';
+import { endedStatus, finish, type Transition, type TransitionInput, withStatus } from './transition.ts';
 
-type Context = Omit<StepInput, 'view' | 'deployment'>;
+type Context = Omit<TransitionInput, 'view' | 'deployment'>;
 
 /**
  * Carries out the deployments of stacks, one at a time for each stack. It writes the specs of services, and the other
- * controllers replace their tasks. Each step is one transaction that includes the deployment's status, so that a new leader
+ * controllers replace their tasks. Each transition is one transaction that includes the deployment's status, so that a new leader
  * continues where the last one stopped.
  */
 export const deploymentController: Controller = {
@@ -51,14 +51,15 @@ export function planStack(view: StoreView, stack: string, context: Context): Pla
   const aborted = unfinished.find((each) => each !== first && each.status.abortRequested);
   const successor = unfinished.findLast((each) => each !== first && each.spec.replaces);
   const input = { ...context, view, deployment: aborted ?? first };
-  if (aborted !== undefined || successor === undefined) return planOf(input.deployment, nextStep(input));
+  if (aborted !== undefined || successor === undefined)
+    return planOf(input.deployment, nextTransition(input));
   // A deployment that removes services has nothing left to replace.
   if (first.status.stage === 'removing') return planOf(first, finish(input, 'succeeded'));
   const untilMs = Math.max(
     ...awaitedSteps(view, first, successor.status.stageSinceMs).map((step) => step.untilMs),
   );
   // The first deployment continues meanwhile, so that a service that fails is still rolled back.
-  if (untilMs > context.nowMs) return joinPlans([planOf(first, nextStep(input)), waitUntil(untilMs)]);
+  if (untilMs > context.nowMs) return joinPlans([planOf(first, nextTransition(input)), waitUntil(untilMs)]);
   return replace(unfinished.slice(0, unfinished.indexOf(successor)), successor, context.nowMs);
 }
 
@@ -74,7 +75,7 @@ export function changesToBegin(draft: Draft, stack: string, nowMs: number): Chan
   }
 }
 
-const STAGES: Readonly<Record<DeploymentStage, (input: StepInput) => Step>> = {
+const STAGES: Readonly<Record<DeploymentStage, (input: TransitionInput) => Transition>> = {
   waiting: begin,
   fetching: awaitImages,
   'backing-up': awaitBackups,
@@ -84,19 +85,21 @@ const STAGES: Readonly<Record<DeploymentStage, (input: StepInput) => Step>> = {
   'going-back': awaitOldVersions,
 };
 
-/** Returns the next step. It passes the stages that have nothing to change or to wait for. */
-function nextStep(input: StepInput): Step {
+/** Returns the next transition. It passes the stages that have nothing to change or to wait for. */
+function nextTransition(input: TransitionInput): Transition {
   const { stage, abortRequested, failure } = input.deployment.status;
   const mustGoBack =
     (abortRequested === true || failure !== undefined) && stage !== 'going-back' && stage !== 'removing';
-  const step = withDirectories(input, mustGoBack ? restore(input) : STAGES[stage](input));
-  const { status, changes = [] } = step;
-  return status.stage === stage || changes.length > 0 ? step : nextStep(withStatus(input, status));
+  const transition = withDirectories(input, mustGoBack ? restore(input) : STAGES[stage](input));
+  const { status, changes = [] } = transition;
+  return status.stage === stage || changes.length > 0
+    ? transition
+    : nextTransition(withStatus(input, status));
 }
 
 function planOf(
   deployment: Deployment,
-  { status, changes = [], requeueAtMs = Number.POSITIVE_INFINITY }: Step,
+  { status, changes = [], requeueAtMs = Number.POSITIVE_INFINITY }: Transition,
 ): Plan {
   const own = sameValue(status, deployment.status) ? [] : [setStatus(deployment, status)];
   return joinPlans([indivisible([...changes, ...own]), waitUntil(requeueAtMs)]);

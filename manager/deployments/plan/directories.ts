@@ -21,7 +21,7 @@ import {
   withVersions,
 } from '../../orchestrator/volumes/directories.ts';
 import { busyUntilMs } from './spared.ts';
-import { STOP_WAIT_MS_MAX, type Step, type StepInput, withStatus } from './step.ts';
+import { STOP_WAIT_MS_MAX, type Transition, type TransitionInput, withStatus } from './transition.ts';
 
 /*
  * A step or job may read the project's files at any time. With other files it would do other work than it began, and still exit
@@ -36,15 +36,15 @@ interface Reader {
   readonly isStopping?: boolean;
 }
 
-/** Adds to a step the versions of the directories whose turn it is: with the first service that mounts one, else after the last. */
-export function withDirectories(given: StepInput, step: Step): Step {
-  const input = withStatus(given, step.status);
+/** Adds to a transition the versions of the directories whose turn it is: with the first service that mounts one, else after the last. */
+export function withDirectories(given: TransitionInput, transition: Transition): Transition {
+  const input = withStatus(given, transition.status);
   const { view, deployment } = input;
   const { spec, status } = deployment;
   const isForward = (status.stage === 'updating' || status.stage === 'observing') && !goesBack(input);
-  if (status.result !== undefined || !(isForward || status.filesBefore)) return step;
+  if (status.result !== undefined || !(isForward || status.filesBefore)) return transition;
   const volumes = directoriesOf(view, deployment);
-  if (volumes.length === 0 && versionsIn(spec.services).length === 0) return step;
+  if (volumes.length === 0 && versionsIn(spec.services).length === 0) return transition;
   const written = spec.services.filter(({ name }) =>
     status.changed.some((entry) => entry.name === name && !entry.isPending),
   );
@@ -53,18 +53,18 @@ export function withDirectories(given: StepInput, step: Step): Step {
     (status.stage === (isForward ? 'observing' : 'going-back') && readersOf(input, volume).length === 0);
   const next = volumes.map((volume) => (isDue(volume) && changedVolume(input, volume)) || volume);
   return {
-    ...step,
+    ...transition,
     status: { ...status, filesBefore: status.filesBefore ?? versionsOn(volumes), files: versionsOn(next) },
-    changes: [...(step.changes ?? []), ...next.filter((each) => !volumes.includes(each)).map(putOf)],
+    changes: [...(transition.changes ?? []), ...next.filter((each) => !volumes.includes(each)).map(putOf)],
   };
 }
 
-function goesBack({ deployment: { status } }: StepInput): boolean {
+function goesBack({ deployment: { status } }: TransitionInput): boolean {
   return status.failure !== undefined || status.abortRequested === true;
 }
 
 /** Returns the volume with the versions that it is to have; undefined if it has them. */
-function changedVolume(input: StepInput, volume: Volume): Volume | undefined {
+function changedVolume(input: TransitionInput, volume: Volume): Volume | undefined {
   const { view, deployment } = input;
   const { spec, status } = deployment;
   if (!goesBack(input))
@@ -79,14 +79,14 @@ function changedVolume(input: StepInput, volume: Volume): Volume | undefined {
 }
 
 /** Returns the services that delay the change of the directories which a spec mounts, or else of any directory. */
-export function awaitedReaders(input: StepInput, spec?: ServiceSpec): Reader[] {
+export function awaitedReaders(input: TransitionInput, spec?: ServiceSpec): Reader[] {
   if (input.deployment.status.filesBefore === undefined) return [];
   return directoriesOf(input.view, input.deployment)
     .filter((volume) => spec === undefined || mountsVolume(spec, volume))
     .flatMap((volume) => readersOf(input, volume));
 }
 
-function readersOf(input: StepInput, volume: Volume): Reader[] {
+function readersOf(input: TransitionInput, volume: Volume): Reader[] {
   if (volume.files === undefined || changedVolume(input, volume) === undefined) return [];
   return usersOfVolume(input.view, volume)
     .filter((service) => stackOf(service) === input.deployment.stack)
@@ -94,7 +94,7 @@ function readersOf(input: StepInput, volume: Volume): Reader[] {
     .filter(({ untilMs }) => untilMs > input.nowMs);
 }
 
-function waitFor(input: StepInput, service: Service): Omit<Reader, 'name'> {
+function waitFor(input: TransitionInput, service: Service): Omit<Reader, 'name'> {
   const { view, deployment, nowMs } = input;
   const { changed, stage, stageSinceMs, abortRequested } = deployment.status;
   const { id, spec } = service;
@@ -114,8 +114,8 @@ function waitFor(input: StepInput, service: Service): Omit<Reader, 'name'> {
   return { untilMs: stoppedAtMs + STOP_WAIT_MS_MAX, isStopping: true };
 }
 
-/** Returns the step that waits until the nodes have the directories' versions, or else why they have not. */
-export function awaitDirectories(input: StepInput): Step | { readonly error?: string } {
+/** Returns the transition that waits until the nodes have the directories' versions, or else why they have not. */
+export function awaitDirectories(input: TransitionInput): Transition | { readonly error?: string } {
   const { view, deployment, fileWrites } = input;
   const { spec, status } = deployment;
   if (status.filesBefore === undefined) return {};

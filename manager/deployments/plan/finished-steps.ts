@@ -10,7 +10,7 @@ import { endedByItself, hasSucceeded, newestOf } from '../../orchestrator/slots.
 import { successorTask } from '../../orchestrator/succession.ts';
 import { changesTasks, haveSameContainers } from '../../orchestrator/wanted-spec.ts';
 import type { Change } from '../../store/changes.ts';
-import type { StepInput } from './step.ts';
+import type { TransitionInput } from './transition.ts';
 
 /* Keeps a rollback from running an old migration on newer data, if the migration is an ordinary service that exits with 0. */
 
@@ -56,7 +56,7 @@ function removalsOfUnfinishedRuns({ service, slots }: ServiceState, spec: Servic
 
 /** Removes a deployment's tasks from the slots that had finished before it. */
 export function removalsOfLaterRuns(
-  { view, deployment }: StepInput,
+  { view, deployment }: TransitionInput,
   { serviceId, before }: ChangedService,
 ): Change[] {
   const service = presentService(view, serviceId);

@@ -31,7 +31,7 @@ import { markedIfCutShort, mayFillData } from './new-data.ts';
 import { peerAheadOf } from './peers.ts';
 import { replacesSidecar } from './sidecars.ts';
 import { busyUntilMs, newService } from './spared.ts';
-import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
+import { enter, removal, type Transition, type TransitionInput, withStatus } from './transition.ts';
 import type { Cause } from './verdicts.ts';
 
 /*
@@ -42,7 +42,7 @@ import type { Cause } from './verdicts.ts';
 /** How long a failed task's service is kept so that its log lines can be read. */
 const LOG_WAIT_MS_MAX = 5_000;
 
-/** What happens to one changed service in a step. */
+/** What happens to one changed service in a transition. */
 export interface Outcome {
   readonly entry: ChangedService;
   readonly changes?: readonly Change[];
@@ -52,7 +52,7 @@ export interface Outcome {
   readonly dueAtMs?: number;
 }
 
-export function fail(input: StepInput, cause: Cause): Step {
+export function fail(input: TransitionInput, cause: Cause): Transition {
   const { status } = input.deployment;
   return restore(
     withStatus(input, { ...enter(input, status.stage), failure: { ...cause, stage: status.stage } }),
@@ -60,7 +60,7 @@ export function fail(input: StepInput, cause: Cause): Step {
 }
 
 /** Begins to go back, after a failure or on request. */
-export function restore(given: StepInput): Step {
+export function restore(given: TransitionInput): Transition {
   const input = withLogLines(given);
   const { view, deployment, nowMs } = input;
   const { status } = deployment;
@@ -90,14 +90,18 @@ export function restore(given: StepInput): Step {
   const changed = outcomes.flatMap(({ entry }) =>
     entry.isLeft ? [] : (presentService(view, entry.serviceId) ?? []),
   );
-  const step = stepOf({ ...enter(input, 'going-back'), ...error }, outcomes);
+  const transition = transitionOf({ ...enter(input, 'going-back'), ...error }, outcomes);
   return {
-    ...step,
-    changes: [...portReleases(changed, specs), ...inTheWay.map(({ id }) => removal(id)), ...step.changes],
+    ...transition,
+    changes: [
+      ...portReleases(changed, specs),
+      ...inTheWay.map(({ id }) => removal(id)),
+      ...transition.changes,
+    ],
   };
 }
 
-export function rollbackSurroundingsOf({ view, deployment }: StepInput): Surroundings {
+export function rollbackSurroundingsOf({ view, deployment }: TransitionInput): Surroundings {
   const own = deployment.status.changed.filter(({ action }) => action !== 'restart');
   return surroundingsOf(
     view,
@@ -105,7 +109,11 @@ export function rollbackSurroundingsOf({ view, deployment }: StepInput): Surroun
   );
 }
 
-export function restoreService(input: StepInput, given: ChangedService, surroundings: Surroundings): Outcome {
+export function restoreService(
+  input: TransitionInput,
+  given: ChangedService,
+  surroundings: Surroundings,
+): Outcome {
   const { view, deployment, nowMs } = input;
   const { hasRun: _hasRun, isDeferred: _isDeferred, ...entry } = { ...given, atMs: nowMs };
   const { name, before, action } = entry;
@@ -134,7 +142,7 @@ export function restoreService(input: StepInput, given: ChangedService, surround
 
 /** Returns the old spec with the replicas that a user has set since the deployment wrote the service, if its data allows them. */
 function withLaterScale(
-  { deployment }: StepInput,
+  { deployment }: TransitionInput,
   entry: ChangedService,
   { spec: { mode } }: Service,
   before: ServiceSpec,
@@ -148,7 +156,7 @@ function withLaterScale(
 }
 
 function restorePresent(
-  input: StepInput,
+  input: TransitionInput,
   entry: ChangedService,
   service: Service,
   before: ServiceSpec,
@@ -183,7 +191,7 @@ function restorePresent(
   return { entry: { ...markedIfCutShort(input, entry, service), ...(hasRun && { hasRun }) }, changes };
 }
 
-function whyHeldByFirstStart(input: StepInput, before: ServiceSpec): string | undefined {
+function whyHeldByFirstStart(input: TransitionInput, before: ServiceSpec): string | undefined {
   const { view, deployment } = input;
   for (const entry of deployment.status.changed) {
     const service = entry.name === before.name ? undefined : presentService(view, entry.serviceId);
@@ -196,7 +204,7 @@ function whyHeldByFirstStart(input: StepInput, before: ServiceSpec): string | un
 }
 
 export function changesToRestore(
-  input: StepInput,
+  input: TransitionInput,
   state: ServiceState,
   before: ServiceSpec,
   message?: string,
@@ -226,7 +234,7 @@ export function changesToRestore(
 
 /** A rollback stops old tasks first by default. That would lose requests of a service whose updates do not. */
 function rollbackStatus(
-  { deployment, nowMs }: StepInput,
+  { deployment, nowMs }: TransitionInput,
   service: Service,
   before: ServiceSpec,
 ): UpdateStatus {
@@ -253,10 +261,10 @@ export function kept(entry: ChangedService, error?: string): Outcome {
   return { entry: { ...entry, isLeft: true, isKept: true }, ...(error && { error }) };
 }
 
-export function stepOf(
+export function transitionOf(
   status: DeploymentStatus,
   outcomes: readonly Outcome[],
-): Step & { readonly changes: readonly Change[] } {
+): Transition & { readonly changes: readonly Change[] } {
   const goingBackError = status.goingBackError ?? outcomes.find(({ error }) => error !== undefined)?.error;
   return {
     status: {
@@ -270,7 +278,7 @@ export function stepOf(
 }
 
 /** Copies the failed task's log lines into the status once they have been read. */
-export function withLogLines(input: StepInput): StepInput {
+export function withLogLines(input: TransitionInput): TransitionInput {
   const { status } = input.deployment;
   const { failure } = status;
   const logLines = failure?.task && !failure.logLines ? input.failureLogs?.get(failure.task.id) : undefined;
@@ -278,7 +286,7 @@ export function withLogLines(input: StepInput): StepInput {
 }
 
 /** Returns until when the deployment waits for the failed task's log lines; 0 if it does not. */
-export function logsDueAtMs({ deployment: { status }, failureLogs }: StepInput): number {
+export function logsDueAtMs({ deployment: { status }, failureLogs }: TransitionInput): number {
   const isAwaited = failureLogs !== undefined && status.failure?.task && !status.failure.logLines;
   return isAwaited ? status.stageSinceMs + LOG_WAIT_MS_MAX : 0;
 }

@@ -17,7 +17,15 @@ import { isWritten, Members, type WrittenMember } from './members.ts';
 import { movedPortsOf } from './moved-ports.ts';
 import { restartsOf } from './restarts.ts';
 import { cutMarkOf, stepsLeftRunning } from './running-steps.ts';
-import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
+import {
+  enter,
+  finish,
+  removal,
+  stoppingUntilMs,
+  type Transition,
+  type TransitionInput,
+  withStatus,
+} from './transition.ts';
 import {
   type Cause,
   causeOfStoppedUpdate,
@@ -31,7 +39,7 @@ import { planWrites, whyImpossible, withEntries } from './writes.ts';
 
 /* The stages of a deployment while nothing has failed. */
 
-export function begin(input: StepInput): Step {
+export function begin(input: TransitionInput): Transition {
   const { view, deployment } = input;
   const members = new Members(view, deployment);
   const cause = whyImpossible(input, members) ?? causeOfUnfitRollback(input, members);
@@ -51,7 +59,7 @@ export function begin(input: StepInput): Step {
   };
 }
 
-export function awaitImages(input: StepInput): Step {
+export function awaitImages(input: TransitionInput): Transition {
   const { deployment, imageFetches } = input;
   const fetch = imageFetches === undefined ? ({ state: 'done' } as const) : imageFetches.get(deployment.id);
   const cause =
@@ -61,13 +69,13 @@ export function awaitImages(input: StepInput): Step {
   return { status: fetch?.state === 'done' ? enter(input, next) : deployment.status };
 }
 
-function causeOfRemoval({ view, deployment }: StepInput): Cause | undefined {
+function causeOfRemoval({ view, deployment }: TransitionInput): Cause | undefined {
   const service = removedService(view, deployment);
   return service === undefined ? undefined : { service, message: interferenceMessage(service, 'removed') };
 }
 
 /** The stages `updating` and `observing`. */
-export function update(given: StepInput): Step {
+export function update(given: TransitionInput): Transition {
   const input = withOldRequests(given);
   const { view, deployment } = input;
   const { status } = deployment;
@@ -97,7 +105,11 @@ export function update(given: StepInput): Step {
   };
 }
 
-function endObserving(input: StepInput, written: readonly WrittenMember[], checks: readonly Check[]): Step {
+function endObserving(
+  input: TransitionInput,
+  written: readonly WrittenMember[],
+  checks: readonly Check[],
+): Transition {
   const files = awaitDirectories(input);
   if ('status' in files) return files;
   if (files.error !== undefined) return fail(input, { message: files.error });
@@ -109,13 +121,13 @@ function endObserving(input: StepInput, written: readonly WrittenMember[], check
 }
 
 /** A service that has crashed for want of a neighbour does not sit out its restart delay once that one runs. */
-function restartsOfMember({ nowMs }: StepInput, members: Members, member: WrittenMember): Change[] {
+function restartsOfMember({ nowMs }: TransitionInput, members: Members, member: WrittenMember): Change[] {
   const { state, entry } = member;
   const upAtMs = neighboursUpAtMs(members, member);
   return state ? restartsOf(state, upAtMs <= nowMs ? Math.max(entry.atMs, upAtMs) : entry.atMs) : [];
 }
 
-function withOldRequests(input: StepInput): StepInput {
+function withOldRequests(input: TransitionInput): TransitionInput {
   const { view, deployment } = input;
   const changed = deployment.status.changed.map((entry) => {
     const service = view.services.get(entry.serviceId);
@@ -124,8 +136,8 @@ function withOldRequests(input: StepInput): StepInput {
   return withStatus(input, { ...deployment.status, changed });
 }
 
-function after(changes: readonly Change[], step: Step): Step {
-  return { ...step, changes: [...changes, ...(step.changes ?? [])] };
+function after(changes: readonly Change[], transition: Transition): Transition {
+  return { ...transition, changes: [...changes, ...(transition.changes ?? [])] };
 }
 
 /** Where a written service stands: it has failed, it has a verdict that `changes` store, or it must be checked again. */
@@ -135,7 +147,7 @@ interface Check {
   readonly dueAtMs?: number;
 }
 
-function check(input: StepInput, members: Members, member: WrittenMember): Check {
+function check(input: TransitionInput, members: Members, member: WrittenMember): Check {
   const { state, entry } = member;
   const interference = interferenceWith(input.view, input.deployment, entry);
   if (state === undefined || interference === 'removed' || interference === 'changed') {
@@ -158,7 +170,7 @@ function check(input: StepInput, members: Members, member: WrittenMember): Check
 }
 
 /** Removes the services that have left the stack. From here on, the deployment cannot go back. */
-function removeOthers(input: StepInput): Step {
+function removeOthers(input: TransitionInput): Transition {
   const { view, deployment, nowMs } = input;
   const leaving = leavingServices(view, deployment);
   const entryOf = (service: Service): ChangedService => ({
@@ -177,7 +189,7 @@ function removeOthers(input: StepInput): Step {
   };
 }
 
-export function awaitRemoval(input: StepInput): Step {
+export function awaitRemoval(input: TransitionInput): Transition {
   const untilMs = stoppingUntilMs(input);
   return untilMs > input.nowMs
     ? { status: input.deployment.status, requeueAtMs: untilMs }

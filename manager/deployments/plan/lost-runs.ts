@@ -5,7 +5,7 @@ import { ServiceState } from '../../orchestrator/service-state.ts';
 import { newestOf } from '../../orchestrator/slots.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import { isWritten, type Member, type Members } from './members.ts';
-import { enter, type Step, type StepInput } from './step.ts';
+import { enter, type Transition, type TransitionInput } from './transition.ts';
 import type { Cause } from './verdicts.ts';
 
 /* What a deployment does when the data of its jobs goes back meanwhile. */
@@ -15,7 +15,7 @@ interface Loss extends LostRun {
 }
 
 /** Fails a deployment for a run that the leader would not repeat by itself, such as one that a user has undone. */
-export function causeOfLostRun(input: StepInput, members: Members): Cause | undefined {
+export function causeOfLostRun(input: TransitionInput, members: Members): Cause | undefined {
   const lost = lossesOf(input, members).find(({ isRepeatedAtOnce }) => !isRepeatedAtOnce);
   if (lost === undefined) return undefined;
   const { member, rewind, volume } = lost;
@@ -27,7 +27,10 @@ export function causeOfLostRun(input: StepInput, members: Members): Cause | unde
 }
 
 /** Fails a rollback before it changes anything if its services would wait for a run, because a rollback starts none. */
-export function causeOfUnfitRollback({ view, deployment }: StepInput, members: Members): Cause | undefined {
+export function causeOfUnfitRollback(
+  { view, deployment }: TransitionInput,
+  members: Members,
+): Cause | undefined {
   if (deployment.spec.restores === undefined) return undefined;
   const awaited = members.all.flatMap(({ wanted }) => awaitedStepsOf(view, wanted));
   for (const step of new Set(awaited)) {
@@ -48,7 +51,7 @@ export function causeOfUnfitRollback({ view, deployment }: StepInput, members: M
  * Has the deployment repeat its runs that a failover has met. A run that began before the failover and ended after it may have
  * left any part of its writes, so neither the old nor the new versions are known to fit the data.
  */
-export function repeatLostRuns(input: StepInput, members: Members): Step | undefined {
+export function repeatLostRuns(input: TransitionInput, members: Members): Transition | undefined {
   const { status } = input.deployment;
   const losses = lossesOf(input, members).filter(
     ({ member }) => isWritten(member) || status.stage === 'observing',
@@ -63,7 +66,7 @@ export function repeatLostRuns(input: StepInput, members: Members): Step | undef
   return { status: { ...enter(input, 'updating'), changed } };
 }
 
-function lossesOf({ deployment }: StepInput, members: Members): Loss[] {
+function lossesOf({ deployment }: TransitionInput, members: Members): Loss[] {
   if (deployment.spec.restores !== undefined) return [];
   return members.all.flatMap((member) => {
     const { state, wanted } = member;

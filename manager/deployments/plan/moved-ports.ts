@@ -5,10 +5,10 @@ import { TaskState } from '#proto/types/states.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hostsOfChangedSidecars, networkServiceOf } from './sidecars.ts';
-import type { StepInput } from './step.ts';
+import type { TransitionInput } from './transition.ts';
 
 /** Returns `DeploymentStatus.movedPorts`. They are stored, because the old tasks may be deleted before the new ones start. */
-export function movedPortsOf(input: StepInput): string[] {
+export function movedPortsOf(input: TransitionInput): string[] {
   const { view, deployment } = input;
   const added = deployment.spec.services.flatMap((spec) => {
     const present = publishedNamesOf(view.services.byName(spec.name)?.spec);
@@ -22,7 +22,7 @@ export function movedPortsOf(input: StepInput): string[] {
   return [...new Set([...(deployment.status.movedPorts ?? []), ...moved, ...shared])];
 }
 
-export function takesOverPort({ view, deployment }: StepInput, spec: ServiceSpec): boolean {
+export function takesOverPort({ view, deployment }: TransitionInput, spec: ServiceSpec): boolean {
   return publishedNamesOf(networkServiceOf(view, spec)?.spec ?? spec).some((port) =>
     deployment.status.movedPorts?.includes(port),
   );

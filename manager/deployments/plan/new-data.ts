@@ -11,7 +11,7 @@ import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { hindersRollback } from './conflicts.ts';
 import { newService, stopsTasks, workingTasksOf, workMsMaxOf } from './spared.ts';
-import type { StepInput } from './step.ts';
+import type { TransitionInput } from './transition.ts';
 
 /* Decides which services a rollback leaves in their new version, because they may be filling new data. */
 
@@ -19,7 +19,7 @@ import type { StepInput } from './step.ts';
  * Whether a service may be filling a volume or directory that the stack did not have. A passed health check does not prove the opposite:
  * `pg_isready` accepts the temporary server of an import. An open port does, so such a service yields to an old version.
  */
-export function mayFillData(input: StepInput, entry: ChangedService): boolean {
+export function mayFillData(input: TransitionInput, entry: ChangedService): boolean {
   const { view, deployment } = input;
   const service = presentService(view, entry.serviceId);
   if (service === undefined || !keepsData(view, service)) return false;
@@ -40,7 +40,7 @@ export function mayFillData(input: StepInput, entry: ChangedService): boolean {
 }
 
 /** Returns the specs that the stack had before the deployment. */
-function oldSpecsOf({ view, deployment: { stack, status } }: StepInput): ServiceSpec[] {
+function oldSpecsOf({ view, deployment: { stack, status } }: TransitionInput): ServiceSpec[] {
   const written = status.changed.filter(({ action }) => action !== 'restart');
   const others = servicesOfStack(view, stack).filter(
     ({ spec }) => !written.some(({ name }) => name === spec.name),
@@ -49,7 +49,11 @@ function oldSpecsOf({ view, deployment: { stack, status } }: StepInput): Service
 }
 
 /** Returns the entry of a service whose new tasks are stopped now, marked if that may leave data half written. */
-export function markedIfCutShort(input: StepInput, entry: ChangedService, service: Service): ChangedService {
+export function markedIfCutShort(
+  input: TransitionInput,
+  entry: ChangedService,
+  service: Service,
+): ChangedService {
   const { view, deployment } = input;
   const { failure } = deployment.status;
   const failed =
@@ -68,7 +72,7 @@ export function markedIfCutShort(input: StepInput, entry: ChangedService, servic
 }
 
 /** Returns the services that a rollback does not remove: those with new data, the steps that load it, and what they all need. */
-export function stayingServices(input: StepInput): ReadonlySet<string> {
+export function stayingServices(input: TransitionInput): ReadonlySet<string> {
   const { view, deployment } = input;
   const { changed, failure } = deployment.status;
   const kept = changed

@@ -23,14 +23,21 @@ import {
   type Outcome,
   restoreService,
   rollbackSurroundingsOf,
-  stepOf,
+  transitionOf,
   withLogLines,
 } from './going-back.ts';
 import { interferenceMessage } from './interference.ts';
 import { markedIfCutShort, stayingServices } from './new-data.ts';
 import { restartsOf } from './restarts.ts';
 import { busyUntilMs, newService } from './spared.ts';
-import { finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
+import {
+  finish,
+  removal,
+  stoppingUntilMs,
+  type Transition,
+  type TransitionInput,
+  withStatus,
+} from './transition.ts';
 import { causeOfStoppedUpdate } from './verdicts.ts';
 
 /*
@@ -38,26 +45,27 @@ import { causeOfStoppedUpdate } from './verdicts.ts';
  * again, because the new versions may need them until then.
  */
 
-export function awaitOldVersions(given: StepInput): Step {
+export function awaitOldVersions(given: TransitionInput): Transition {
   const input = withLogLines(given);
   const { status } = input.deployment;
   const watched = status.changed.map((entry) => watch(input, entry));
   const isBack = watched.every(({ dueAtMs }) => dueAtMs === undefined);
-  const staying = stayingServices(withStatus(input, stepOf(status, watched).status));
+  const staying = stayingServices(withStatus(input, transitionOf(status, watched).status));
   const needed = neededBySteps(input, staying);
   const outcomes = watched.map(
     (outcome) =>
       settleNew(input, outcome.entry, isBack && !needed.has(outcome.entry.name), staying) ?? outcome,
   );
-  const step = stepOf(status, outcomes);
-  if (step.changes.length > 0) return step;
+  const transition = transitionOf(status, outcomes);
+  if (transition.changes.length > 0) return transition;
   const untilMs = [logsDueAtMs(input), isBack ? stoppingUntilMs(input) : 0].find((ms) => ms > input.nowMs);
-  if (untilMs !== undefined) return { ...step, requeueAtMs: Math.min(untilMs, step.requeueAtMs ?? untilMs) };
-  if (outcomes.some(({ dueAtMs }) => dueAtMs !== undefined)) return step;
-  return finishGoingBack(withStatus(input, step.status));
+  if (untilMs !== undefined)
+    return { ...transition, requeueAtMs: Math.min(untilMs, transition.requeueAtMs ?? untilMs) };
+  if (outcomes.some(({ dueAtMs }) => dueAtMs !== undefined)) return transition;
+  return finishGoingBack(withStatus(input, transition.status));
 }
 
-function finishGoingBack(input: StepInput): Step {
+function finishGoingBack(input: TransitionInput): Transition {
   const { status } = input.deployment;
   const files = awaitDirectories(input);
   if ('status' in files) return files;
@@ -68,7 +76,7 @@ function finishGoingBack(input: StepInput): Step {
 }
 
 /** Returns the names of the services on which new ones depend that are left to finish. */
-function neededBySteps(input: StepInput, staying: ReadonlySet<string>): Set<string> {
+function neededBySteps(input: TransitionInput, staying: ReadonlySet<string>): Set<string> {
   const steps = input.deployment.status.changed
     .filter((entry) => !staying.has(entry.name) && busyUntilMs(input, entry) > input.nowMs)
     .flatMap((entry) => newService(input, entry) ?? []);
@@ -78,7 +86,7 @@ function neededBySteps(input: StepInput, staying: ReadonlySet<string>): Set<stri
 
 /** Removes a new service once the old versions run, unless it stays. A new job is removed sooner, so that it does no more. */
 function settleNew(
-  input: StepInput,
+  input: TransitionInput,
   entry: ChangedService,
   isBack: boolean,
   staying: ReadonlySet<string>,
@@ -96,7 +104,7 @@ function settleNew(
   };
 }
 
-function watch(input: StepInput, entry: ChangedService): Outcome {
+function watch(input: TransitionInput, entry: ChangedService): Outcome {
   const { name, before, isLeft, isKept, hasRun } = entry;
   if (entry.isDeferred) return watchDeferred(input, entry);
   if (input.view.services.get(entry.serviceId)?.stopped) return { entry };
@@ -119,7 +127,7 @@ function watch(input: StepInput, entry: ChangedService): Outcome {
   });
 }
 
-function watchDeferred(input: StepInput, entry: ChangedService): Outcome {
+function watchDeferred(input: TransitionInput, entry: ChangedService): Outcome {
   const dueAtMs = busyUntilMs(input, entry);
   if (dueAtMs > input.nowMs) return { entry, dueAtMs };
   const outcome = restoreService(input, entry, rollbackSurroundingsOf(input));
@@ -130,7 +138,7 @@ function watchDeferred(input: StepInput, entry: ChangedService): Outcome {
 
 /** Judges the spec that the rollback has written. */
 function watchVersion(
-  input: StepInput,
+  input: TransitionInput,
   entry: ChangedService,
   spec: ServiceSpec,
   onFailure: (state: ServiceState, cause: string) => Outcome,
@@ -155,7 +163,7 @@ function watchVersion(
   };
 }
 
-function policyOf(input: StepInput, entry: ChangedService, state: ServiceState): RolloutPolicy {
+function policyOf(input: TransitionInput, entry: ChangedService, state: ServiceState): RolloutPolicy {
   const { service } = state;
   const { spec, status } = input.deployment;
   return {
@@ -172,7 +180,7 @@ function policyOf(input: StepInput, entry: ChangedService, state: ServiceState):
 }
 
 /** An old version that crashes while its database is down has not shown that it no longer runs. */
-function prerequisitesBackAtMs({ view, deployment }: StepInput, service: Service): number {
+function prerequisitesBackAtMs({ view, deployment }: TransitionInput, service: Service): number {
   const isWatched = ({ id }: Service): boolean =>
     deployment.status.changed.some(
       ({ serviceId, before, isLeft, isKept }) => serviceId === id && before && (!isLeft || isKept),

@@ -7,7 +7,7 @@ import { leavingServices, servicesOfStack } from '../../orchestrator/stacks.ts';
 import { stepsEndAtMs, withPrerequisites } from '../../orchestrator/steps.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { StepInput } from './step.ts';
+import type { TransitionInput } from './transition.ts';
 
 /* A deployment ends while a step that no service waits for still runs. The next deployment must not cut that step short. */
 
@@ -31,7 +31,7 @@ export function stepsLeftRunning(
 
 /** Marks a step whose tasks a deployment stops now, and tells whether one of them has not finished. */
 export function cutMarkOf(
-  { view, deployment, nowMs }: StepInput,
+  { view, deployment, nowMs }: TransitionInput,
   service: Service,
 ): Pick<ChangedService, 'isCutShort' | 'wasStep'> {
   if (!isStep(service)) return {};

@@ -9,7 +9,7 @@ import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { leavingServices } from '../../orchestrator/stacks.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import { type StepInput, stoppingUntilMs } from './step.ts';
+import { stoppingUntilMs, type TransitionInput } from './transition.ts';
 
 /* A sidecar runs in the network namespace of another service, its host, and may be the program that listens on the host's ports. */
 
@@ -28,7 +28,7 @@ function directHostOf(view: StoreView, spec: ServiceSpec): Service | undefined {
 }
 
 /** A rollback has none, because the old version of a sidecar may have left a port closed. */
-export function hostsOfChangedSidecars({ view, deployment }: StepInput): Service[] {
+export function hostsOfChangedSidecars({ view, deployment }: TransitionInput): Service[] {
   if (deployment.spec.restores !== undefined || view.services.joining.size === 0) return [];
   const changed = deployment.spec.services.flatMap((spec) => {
     const service = view.services.byName(spec.name);
@@ -46,7 +46,7 @@ export function replacesSidecar(view: StoreView, leaving: Service, spec: Service
 }
 
 /** Whether a new sidecar waits until the tasks of removed services have ended, which may still hold its ports. */
-export function awaitsRemoval(input: StepInput, wanted: ServiceSpec): boolean {
+export function awaitsRemoval(input: TransitionInput, wanted: ServiceSpec): boolean {
   const { view, deployment, nowMs } = input;
   if (view.services.byName(wanted.name) || networkServiceOf(view, wanted) === undefined) return false;
   const isReplacement = leavingServices(view, deployment).some((each) => replacesSidecar(view, each, wanted));

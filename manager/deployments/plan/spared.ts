@@ -12,20 +12,20 @@ import { activeOf } from '../../orchestrator/slots.ts';
 import { stepMsMaxOf, stepsEndAtMs, withPrerequisites } from '../../orchestrator/steps.ts';
 import { changesTasks } from '../../orchestrator/wanted-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { StepInput } from './step.ts';
+import type { TransitionInput } from './transition.ts';
 
 /* Decides which tasks a rollback spares, because stopping them could leave data half written. Compose stops none. */
 
 /** Returns the service of an entry if the deployment has created it, and has yet to remove it. */
 export function newService(
-  { view }: StepInput,
+  { view }: TransitionInput,
   { serviceId, before, action, isLeft }: ChangedService,
 ): Service | undefined {
   return before !== undefined || action === 'restart' || isLeft ? undefined : presentService(view, serviceId);
 }
 
 /** Returns the tasks of the new spec whose process runs or may begin at any moment, without the restarts of the failed service. */
-export function workingTasksOf({ view, deployment }: StepInput, service: Service): Task[] {
+export function workingTasksOf({ view, deployment }: TransitionInput, service: Service): Task[] {
   const { failure } = deployment.status;
   const state = stateOf(view, service);
   const works = ({ id, status, attempt }: Task): boolean =>
@@ -41,7 +41,7 @@ export function workingTasksOf({ view, deployment }: StepInput, service: Service
  * Returns until when a service is left to finish its work on data after another one has failed: a new version may convert its
  * volume while it starts, and a step may migrate a database. Returns 0 if it has no such work, or the user has aborted.
  */
-export function busyUntilMs(input: StepInput, entry: ChangedService): number {
+export function busyUntilMs(input: TransitionInput, entry: ChangedService): number {
   const { view, deployment } = input;
   const { failure, abortRequested, stageSinceMs } = deployment.status;
   const service = presentService(view, entry.serviceId);

@@ -15,7 +15,7 @@ import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { haveSameTasks } from '../../orchestrator/task-difference.ts';
 import type { Members, WrittenMember } from './members.ts';
 import { takesOverPort } from './moved-ports.ts';
-import type { StepInput } from './step.ts';
+import type { TransitionInput } from './transition.ts';
 
 /* The policy by which a deployment has its services judged, and what it makes of their verdicts. */
 
@@ -25,7 +25,7 @@ const TAKEOVER_RETRIES_MS = 30_000;
 export type Cause = Omit<DeploymentFailure, 'stage' | 'logLines'>;
 
 export function policyOf(
-  input: StepInput,
+  input: TransitionInput,
   members: Members,
   member: WrittenMember,
   state: ServiceState,
@@ -53,19 +53,22 @@ export function policyOf(
   };
 }
 
-function newRequestsOf(input: StepInput, state: ServiceState): ErrorCounts | undefined {
+function newRequestsOf(input: TransitionInput, state: ServiceState): ErrorCounts | undefined {
   const first = firstVersionOf(input, state);
   return input.requests?.recentOf(state.service.id)?.total((version) => version >= first);
 }
 
 /** Whether the requests of a member were to be compared, and were too few. */
-export function isUnjudged(input: StepInput, { state, entry: { requestsBefore } }: WrittenMember): boolean {
+export function isUnjudged(
+  input: TransitionInput,
+  { state, entry: { requestsBefore } }: WrittenMember,
+): boolean {
   return Boolean(state && requestsBefore && !areEnoughToJudge(requestsBefore, newRequestsOf(input, state)));
 }
 
 /** Returns the entry with what the leader knows of the old tasks' requests. A new leader keeps what is stored. */
 export function withRequestsBefore(
-  input: StepInput,
+  input: TransitionInput,
   entry: ChangedService,
   state: ServiceState,
 ): ChangedService {
@@ -85,7 +88,7 @@ export function withRequestsBefore(
 }
 
 /** Returns the version of the spec that the deployment has given a service. Scaling may have followed. */
-function firstVersionOf({ deployment }: StepInput, { view, service }: ServiceState): number {
+function firstVersionOf({ deployment }: TransitionInput, { view, service }: ServiceState): number {
   const own = view.revisionsOf(service.id).findLast((row) => row.deployment === deployment.number);
   return own?.specVersion ?? service.specVersion;
 }

@@ -28,7 +28,7 @@ import { stepChangesOf } from './finished-steps.ts';
 import type { Member, Members } from './members.ts';
 import { cutMarkOf } from './running-steps.ts';
 import { awaitsRemoval, replacesSidecar } from './sidecars.ts';
-import { removal, type Step, type StepInput } from './step.ts';
+import { removal, type Transition, type TransitionInput } from './transition.ts';
 import type { Cause } from './verdicts.ts';
 
 /* Gives services their wanted specs, and records in the same transaction what they go back to. */
@@ -42,7 +42,7 @@ interface Write {
 }
 
 /** Writes every member whose prerequisites are met. Returns undefined if there is none, or the cause if one is impossible. */
-export function planWrites(input: StepInput, members: Members): Step | Cause | undefined {
+export function planWrites(input: TransitionInput, members: Members): Transition | Cause | undefined {
   const { view, deployment } = input;
   const ready = members.all.filter((member) => members.isUnwritten(member) && !members.awaitedBy(member));
   // A rollback changes all services at once.
@@ -80,7 +80,7 @@ export function planWrites(input: StepInput, members: Members): Step | Cause | u
 }
 
 /** Checks all members that have yet to be written, so that a deployment that cannot succeed changes as little as possible. */
-export function whyImpossible(input: StepInput, members: Members): Cause | undefined {
+export function whyImpossible(input: TransitionInput, members: Members): Cause | undefined {
   const { view, deployment } = input;
   const specs = [...deployment.spec.services, ...leavingServices(view, deployment).map(({ spec }) => spec)];
   const surroundings = surroundingsOf(
@@ -103,7 +103,7 @@ export function withEntries(
   return [...changed.filter(({ name }) => !names.has(name)), ...added];
 }
 
-function writeMember(input: StepInput, members: Members, member: Member): Write {
+function writeMember(input: TransitionInput, members: Members, member: Member): Write {
   const { deployment, nowMs } = input;
   const { wanted, state } = member;
   const [runs, staysFinished] = [members.runsJob(member), members.staysFinished(member)];
@@ -153,7 +153,7 @@ function writeMember(input: StepInput, members: Members, member: Member): Write 
 
 /** Returns the spec that an earlier write has recorded, else the last spec of the service that ran well. */
 function specToGoBackTo(
-  { deployment }: StepInput,
+  { deployment }: TransitionInput,
   name: string,
   state: ServiceState | undefined,
 ): ServiceSpec | undefined {
@@ -172,7 +172,7 @@ function lastGoodSpec(state: ServiceState): ServiceSpec {
 }
 
 /** Removes the services that have left the stack and hold a port or volume of these members. Others are removed at the end. */
-function earlyRemovals(input: StepInput, members: readonly Member[]): Write[] {
+function earlyRemovals(input: TransitionInput, members: readonly Member[]): Write[] {
   const { view, deployment } = input;
   const isInTheWay = (service: Service): boolean =>
     members.some(
@@ -185,7 +185,7 @@ function earlyRemovals(input: StepInput, members: readonly Member[]): Write[] {
 
 /** Takes from a member, whose own turn comes later, the ports that move to other services now. */
 function maybeGiveUpPorts(
-  input: StepInput,
+  input: TransitionInput,
   { state, wanted }: Member,
   takers: readonly ServiceSpec[],
 ): Write[] {
@@ -200,7 +200,7 @@ function maybeGiveUpPorts(
   return [{ entry: { ...entryOf(input, state.service, 'update'), isPending: true }, changes }];
 }
 
-function entryOf(input: StepInput, service: Service, action: 'update' | 'remove'): ChangedService {
+function entryOf(input: TransitionInput, service: Service, action: 'update' | 'remove'): ChangedService {
   const { name } = service.spec;
   const before = specToGoBackTo(input, name, stateOf(input.view, service));
   return {

@@ -35,14 +35,14 @@ export function pendingVolumesOf(
   return (removal?.volumes ?? []).flatMap((name) => {
     const volume = view.volumes.get(name);
     if (volume === undefined || whyNotRemovable(view, stack, volume) !== undefined) return [];
-    const step = nextStep(view, volume, nodesToClear(stack, volume), nowMs);
-    if (step === undefined) return [];
-    return isSuspended ? { name, obstacle: SUSPENDED, plan: EMPTY_PLAN } : { name, ...step };
+    const transition = nextTransition(view, volume, nodesToClear(stack, volume), nowMs);
+    if (transition === undefined) return [];
+    return isSuspended ? { name, obstacle: SUSPENDED, plan: EMPTY_PLAN } : { name, ...transition };
   });
 }
 
 /** Returns undefined if nothing is left. */
-function nextStep(
+function nextTransition(
   view: StoreView,
   volume: Volume,
   nodes: readonly NodeId[],

@@ -7,8 +7,8 @@ import { checkOwnCertificate } from '../../control/certificates/own.ts';
 import { runDuty } from '../../leader/duty.ts';
 import { endsSoon } from '../../orchestrator/certificates/renewal.ts';
 import { failureAfter } from '../../orchestrator/certificates/retries.ts';
-import type { LocalStep } from '../../orchestrator/certificates/steps.ts';
-import { planCertificates } from '../../orchestrator/certificates/steps.ts';
+import type { LocalTransition } from '../../orchestrator/certificates/transitions.ts';
+import { planCertificates } from '../../orchestrator/certificates/transitions.ts';
 import type { WantedFromSecret } from '../../orchestrator/certificates/wanted.ts';
 import type { StoreEvent, StoreView } from '../../store/view.ts';
 import type { CertificateModules } from './acme/job.ts';
@@ -20,7 +20,7 @@ import { certificateUpdate } from './rows.ts';
 
 const WARN_EVERY_MS = 24 * 3_600_000;
 /** The certificates of one transaction. They take about a tenth of a second to issue. */
-const LOCAL_STEPS_MAX = 25;
+const LOCAL_TRANSITIONS_MAX = 25;
 const READ_TABLES: readonly StoreEvent['table'][] = [
   'certificate',
   'issuer',
@@ -37,12 +37,12 @@ export async function keepCertificates(modules: CertificateModules, signal: Abor
   await using jobs = new AcmeJobs(modules, () => wake.up());
   const warn = expiryWarner(modules);
   const concerns = (event: StoreEvent): boolean => concernsCertificates(event) && hasWork(store.view());
-  const step = (): Promise<number> | undefined => {
+  const iterate = (): Promise<number> | undefined => {
     if (!hasWork(store.view())) return undefined;
     warn();
-    return takeSteps(modules, jobs);
+    return runIteration(modules, jobs);
   };
-  await runDuty({ name: 'certificates', concerns, wake, step }, modules, signal);
+  await runDuty({ name: 'certificates', concerns, wake, iterate }, modules, signal);
 }
 
 function hasWork({ services, certificates, issuers, accessPorts }: StoreView): boolean {
@@ -51,14 +51,14 @@ function hasWork({ services, certificates, issuers, accessPorts }: StoreView): b
 }
 
 /** Returns the time until the next check. */
-async function takeSteps(modules: CertificateModules, jobs: AcmeJobs): Promise<number> {
+async function runIteration(modules: CertificateModules, jobs: AcmeJobs): Promise<number> {
   const view = modules.store.view();
   const nowMs = Math.floor(modules.clock.wallMs());
   if (view.cluster === undefined) return Infinity;
   const plan = planCertificates(view, nowMs);
   jobs.follow(view, plan);
   if (plan.local.length === 0) return plan.nextAtMs - nowMs;
-  await takeLocalSteps(plan.local.slice(0, LOCAL_STEPS_MAX), modules);
+  await takeLocalTransitions(plan.local.slice(0, LOCAL_TRANSITIONS_MAX), modules);
   return 0;
 }
 
@@ -88,13 +88,16 @@ interface LocalModules extends AuthorityModules {
 /** Ends the work on a host's certificate. A DNS record stays in the row until it is removed from DNS. */
 const SETTLED: CertificatePatch = { order: undefined, failure: undefined, isRenewalRequested: undefined };
 
-/** Takes steps that need only the store, in one transaction. Throws OUT_OF_SEQUENCE if one of their rows has changed. */
-async function takeLocalSteps(steps: readonly LocalStep[], modules: LocalModules): Promise<void> {
+/** Takes transitions that need only the store, in one transaction. Throws OUT_OF_SEQUENCE if one of their rows has changed. */
+async function takeLocalTransitions(
+  transitions: readonly LocalTransition[],
+  modules: LocalModules,
+): Promise<void> {
   let opened: Promise<ClusterAuthority> | undefined;
   const authority = (): Promise<ClusterAuthority> => (opened ??= openClusterAuthority(modules));
   const updates: CheckedUpdate[] = [];
   // One at a time: the event loop runs while a certificate is signed.
-  for (const step of steps) updates.push(await updateOf(step, authority, modules));
+  for (const transition of transitions) updates.push(await updateOf(transition, authority, modules));
   await modules.store.update({
     expects: updates.flatMap(({ expects }) => expects),
     changes: updates.flatMap(({ changes }) => changes),
@@ -102,11 +105,11 @@ async function takeLocalSteps(steps: readonly LocalStep[], modules: LocalModules
 }
 
 async function updateOf(
-  step: LocalStep,
+  transition: LocalTransition,
   authority: () => Promise<ClusterAuthority>,
   { clock, log }: LocalModules,
 ): Promise<CheckedUpdate> {
-  const { kind, host, row, wanted } = step;
+  const { kind, host, row, wanted } = transition;
   const nowMs = Math.floor(clock.wallMs());
   switch (kind) {
     case 'issue': {
@@ -114,7 +117,7 @@ async function updateOf(
       return certificateUpdate(host, row, { issued, ...(wanted?.source === 'cluster' && SETTLED) });
     }
     case 'copy':
-      return certificateUpdate(host, row, copied(step, wanted as WantedFromSecret, nowMs, log));
+      return certificateUpdate(host, row, copied(transition, wanted as WantedFromSecret, nowMs, log));
     case 'retire':
       return certificateUpdate(host, row, { unusedSinceMs: nowMs });
     case 'reuse':
@@ -128,7 +131,7 @@ async function updateOf(
 }
 
 function copied(
-  { host, row }: LocalStep,
+  { host, row }: LocalTransition,
   { origin, secrets }: WantedFromSecret,
   nowMs: number,
   log: Log,

@@ -16,7 +16,7 @@ import { RowWriter } from './row-writer.ts';
 
 type Modules = HookModules & { readonly random: Random };
 
-const STEP_EVERY_MS = 2_000;
+const ITERATE_EVERY_MS = 2_000;
 
 /** Gives the listed addresses to the address hook, one run at a time. */
 export class HookKeeper implements Duty {
@@ -29,7 +29,7 @@ export class HookKeeper implements Duty {
     this.#modules = modules;
   }
 
-  async step(): Promise<number | undefined> {
+  async iterate(): Promise<number | undefined> {
     const { store, clock } = this.#modules;
     await this.#awaitEarlierJob();
     const [view, writer] = [store.view(), new RowWriter(HOOK_NAME, store)];
@@ -37,16 +37,16 @@ export class HookKeeper implements Duty {
     if (addressHook === undefined) return void (await writer.remove());
     const inputs = inputsOf(view, writer.row, clock.wallMs());
     if (!listedNodes(view)?.length || (writer.row.inputs === inputs && !writer.row.failure))
-      return STEP_EVERY_MS;
+      return ITERATE_EVERY_MS;
     const last = this.#last?.inputs === inputs ? this.#last : undefined;
-    if (last && clock.monotonicMs() < retryAtMs(last)) return STEP_EVERY_MS;
+    if (last && clock.monotonicMs() < retryAtMs(last)) return ITERATE_EVERY_MS;
     await this.#run(view, addressHook, writer, inputs);
     this.#last = writer.row.failure && {
       inputs,
       endedMs: clock.monotonicMs(),
       failures: (last?.failures ?? 0) + 1,
     };
-    return STEP_EVERY_MS;
+    return ITERATE_EVERY_MS;
   }
 
   /** The job of the last leader must not set its addresses after newer ones. */

@@ -19,7 +19,7 @@ export interface ListModules extends DutyModules {
   readonly servesRoutes: (node: Node, httpPort: number) => Promise<boolean>;
 }
 
-const STEP_EVERY_MS = 1_000;
+const ITERATE_EVERY_MS = 1_000;
 
 /** Keeps the list of the nodes to which visitors are sent. */
 export class ListKeeper implements Duty {
@@ -33,14 +33,14 @@ export class ListKeeper implements Duty {
     this.#modules = modules;
   }
 
-  /** A fault between two steps also ends a node's healthy time. */
+  /** A fault between two iterations also ends a node's healthy time. */
   concerns(event: StoreEvent): boolean {
     if (event.table === 'node' && event.row && whySuspect(event.row) !== undefined)
       this.#healthy.end(event.row.id);
     return false;
   }
 
-  async step(): Promise<number | undefined> {
+  async iterate(): Promise<number | undefined> {
     const { store, clock, log } = this.#modules;
     const failing = await this.#probeSuspects();
     const [view, id] = [store.view(), ADDRESS_LIST_ID];
@@ -53,10 +53,10 @@ export class ListKeeper implements Duty {
       healthyMs: this.#healthy.extend(healthyNodes(view), clock.monotonicMs()),
       failingMs: this.#failing.extend(failing, clock.monotonicMs()),
     });
-    if (sameValue(nodes, stored?.nodes)) return STEP_EVERY_MS;
+    if (sameValue(nodes, stored?.nodes)) return ITERATE_EVERY_MS;
     await store.update({ expects, changes: [{ kind: 'putAddressList', addressList: { id, nodes } }] });
     log.info('the addresses of the ingress nodes changed', { addresses: addressesIn(nodes).join() });
-    return STEP_EVERY_MS;
+    return ITERATE_EVERY_MS;
   }
 
   /** Returns the listed nodes that fail. Healthy ones are not probed: their shutdown would wait for the leader as for a load balancer. */

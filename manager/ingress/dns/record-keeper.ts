@@ -23,7 +23,7 @@ interface Target {
   readonly inputs: string;
 }
 
-const STEP_EVERY_MS = 2_000;
+const ITERATE_EVERY_MS = 2_000;
 /** A provider may name the time at which the whole limit is free again, while single requests succeed much earlier. */
 const LIMITED_MS_MAX = 5 * 60_000;
 
@@ -46,7 +46,7 @@ export class RecordKeeper implements Duty {
     this.#startedMs = modules.clock.monotonicMs();
   }
 
-  async step(): Promise<number | undefined> {
+  async iterate(): Promise<number | undefined> {
     const { store } = this.#modules;
     const tidying = tidyNames(store.view(), this.#wallMs());
     if (tidying.changes.length > 0) await store.update(tidying);
@@ -56,7 +56,7 @@ export class RecordKeeper implements Duty {
     const times = { wallMs: this.#wallMs(), nowMs: this.#nowMs() };
     for (const name of dueNames(view, { ...times, attempts: this.#attempts, running: this.#running }))
       void this.#attempt(name);
-    return STEP_EVERY_MS;
+    return ITERATE_EVERY_MS;
   }
 
   async #attempt(name: string): Promise<void> {

@@ -38,14 +38,14 @@ export async function keepAlerts(given: AlertModules, signal: AbortSignal): Prom
 function keepJudging(modules: Modules, signal: AbortSignal): Promise<void> {
   const { store } = modules;
   let judge: Judge | undefined;
-  const step = async (): Promise<number | undefined> => {
+  const iterate = async (): Promise<number | undefined> => {
     judge = isInUse(store.view()) ? (judge ?? new Judge(modules)) : undefined;
     await judge?.check();
     return judge && CHECK_EVERY_MS;
   };
   const concerns = ({ table }: StoreEvent): boolean =>
     !judge && (table === 'alertReceiver' || table === 'alertSilence');
-  return runDuty({ name: 'alerts', concerns, retryMs: CHECK_EVERY_MS, step }, modules, signal);
+  return runDuty({ name: 'alerts', concerns, retryMs: CHECK_EVERY_MS, iterate }, modules, signal);
 }
 
 function isInUse({ alerts, alertReceivers, alertSilences }: StoreView): boolean {
@@ -55,7 +55,7 @@ function isInUse({ alerts, alertReceivers, alertSilences }: StoreView): boolean 
 /** Runs a sender for each receiver, so that one that hangs delays no other. */
 async function keepSenders(modules: Modules, signal: AbortSignal): Promise<void> {
   const senders = new Map<string, Sender>();
-  const step = async (): Promise<void> => {
+  const iterate = async (): Promise<void> => {
     const { alertReceivers } = modules.store.view();
     for (const [name, sender] of senders) {
       if (alertReceivers.get(name)?.createdAtMs === sender.receiver.createdAtMs) continue;
@@ -71,7 +71,7 @@ async function keepSenders(modules: Modules, signal: AbortSignal): Promise<void>
   const concerns = (event: StoreEvent): boolean =>
     event.table === 'deployment' && event.row?.status.result !== undefined;
   await runDuty(
-    { name: 'alert-senders', tables: ['alert', 'alertReceiver'], concerns, step },
+    { name: 'alert-senders', tables: ['alert', 'alertReceiver'], concerns, iterate },
     modules,
     signal,
   );

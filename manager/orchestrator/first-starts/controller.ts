@@ -48,18 +48,20 @@ export const firstStartController: Controller = {
   plan(view, { scope, nowMs }) {
     const services = keepersIn(view, scope);
     if (services.length === 0) return EMPTY_PLAN;
-    const steps = usesOf(view, services).map((use): Next & { readonly use: Use } => {
+    const transitions = usesOf(view, services).map((use): Next & { readonly use: Use } => {
       const next = nextOf(view, use, nowMs);
       const start = withUpdates(view, next.start, use, nowMs);
       return { use, ...(isKept(view, start) ? { start: kept(start) } : { ...next, start }) };
     });
-    const changed = steps.flatMap(({ use: { place }, start }) =>
+    const changed = transitions.flatMap(({ use: { place }, start }) =>
       start === undefined || sameValue(start, storedAt(view, place)) ? [] : [[place, start] as const],
     );
-    const held = steps.flatMap(({ use, start }) => (isCut(start) ? heldTasksOf(view, use, start) : []));
+    const held = transitions.flatMap(({ use, start }) => (isCut(start) ? heldTasksOf(view, use, start) : []));
     return joinPlans([
       { changes: [...putFirstStarts(view, changed), ...[...new Set(held)].map(withdrawal)] },
-      waitUntil(steps.reduce((ms, { dueAtMs = ms }) => Math.min(ms, dueAtMs), Number.POSITIVE_INFINITY)),
+      waitUntil(
+        transitions.reduce((ms, { dueAtMs = ms }) => Math.min(ms, dueAtMs), Number.POSITIVE_INFINITY),
+      ),
     ]);
   },
 };

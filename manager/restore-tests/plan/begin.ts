@@ -47,7 +47,7 @@ export interface Survey extends Pick<CreationContext, 'random'>, Pick<OperationC
   readonly draft: Draft;
 }
 
-export interface Step {
+export interface Transition {
   readonly run: TestRun;
   readonly changes: readonly Change[];
 }
@@ -57,7 +57,7 @@ type Context = Survey & { readonly loads: Loads; readonly nowMs: number };
 const WARNINGS_MAX = 20;
 
 /** Creates the network of the temporary stack, and begins the downloads. Throws why the test fails. */
-export function beginDownloads(given: Test, context: Context): Step {
+export function beginDownloads(given: Test, context: Context): Transition {
   if (given.run.isKept) checkFreeName(given, given.run.copy);
   const { sets, skipped, replays } = momentOf(given, context.catalog);
   const backups = sets.flatMap((set) => set.backups);

@@ -9,7 +9,7 @@ import type { Test } from './services.ts';
 /* The stage `removing`. The controller of expired stacks deletes the volumes. */
 
 /** Returns the changes that remove what the temporary stack has now; none while its volumes are being deleted. */
-export function removalStep({ view, run: { copy } }: Test, nowMs: number): Change[] {
+export function removalTransition({ view, run: { copy } }: Test, nowMs: number): Change[] {
   const restoring = view.volumes
     .byIdPrefix(`${copy}_`)
     .filter(({ operation }) => operation?.kind === 'restore');

@@ -15,11 +15,11 @@ import { wantedTasksOf } from '../../orchestrator/volumes/operations/load-tasks.
 import { outcomeOf } from '../../orchestrator/volumes/operations/operation.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { Step, Survey } from './begin.ts';
+import type { Survey, Transition } from './begin.ts';
 import { beginDownloads } from './begin.ts';
 import { deploymentIdOf, deploymentOf } from './deployment.ts';
 import { copyOfVolume } from './names.ts';
-import { isRemoved, lastChanges, removalStep } from './removal.ts';
+import { isRemoved, lastChanges, removalTransition } from './removal.ts';
 import { putTest } from './requests.ts';
 import type { Loads } from './room.ts';
 import { whyDiskRunsOut } from './room.ts';
@@ -27,7 +27,7 @@ import type { Test } from './services.ts';
 import { mountedVolumesOf, servicesToStart } from './services.ts';
 import { checkSpecsOf, copyOfSpec, hostnameChanges } from './specs.ts';
 
-/* Takes a test through its stages. Each step is one transaction with the test's row, so a new leader continues it. */
+/* Takes a test through its stages. Each transition is one transaction with the test's row, so a new leader continues it. */
 
 export interface Facts extends JudgingTime {
   readonly loads: Loads;
@@ -38,13 +38,13 @@ export interface Facts extends JudgingTime {
 /** A success has no error. */
 type End = Partial<Pick<TestResult, 'error' | 'logLines'>>;
 /** Undefined while the stage goes on. */
-type Outcome = Step | End | undefined;
+type Outcome = Transition | End | undefined;
 
 /** After this time, the test no longer waits for a node that is down. Its volumes are deleted when it returns. */
 const REMOVAL_MS_MAX = 10 * MINUTE_MS;
 const ERROR_CHARS_MAX = 2_000;
 
-/** Returns the changes of the test's next step; none while it waits. */
+/** Returns the changes of the test's next transition; none while it waits. */
 export function advance(view: StoreView, row: RestoreTest, facts: Facts): Change[] {
   const { id: stack, run } = row;
   if (run === undefined) return [];
@@ -175,7 +175,7 @@ function remove(test: Test, { run: _, ...row }: RestoreTest, nowMs: number): Cha
   const { id, copy, sinceMs } = test.run;
   // Until its first object exists, another stack may take the name of a copy.
   if (test.run.isKept && test.run.volumes.length === 0) return [putTest(row)];
-  const changes = removalStep(test, nowMs);
+  const changes = removalTransition(test, nowMs);
   if (changes.length === 0 && isRemoved(test)) return [...lastChanges(test), putTest(row)];
   if (nowMs < sinceMs + REMOVAL_MS_MAX) return changes;
   const warning = `the temporary stack is not removed yet: see "shoal stack rm --volumes ${copy}"`;

@@ -30,16 +30,16 @@ const ERROR_CHARS_MAX = 1_000;
 export function keepRepositoriesChecked(modules: CheckerModules, signal: AbortSignal): Promise<void> {
   const concerns = (event: StoreEvent): boolean =>
     event.table === 'volume' && event.row?.lastBackup?.id !== event.previous?.lastBackup?.id;
-  const step = (): Promise<number> => takeStep(modules, signal);
+  const iterate = (): Promise<number> => runIteration(modules, signal);
   return runDuty(
-    { name: 'repository-checks', tables: ['cluster'], concerns, pauseMs: PAUSE_MS, step },
+    { name: 'repository-checks', tables: ['cluster'], concerns, pauseMs: PAUSE_MS, iterate },
     modules,
     signal,
   );
 }
 
 /** Returns the time until the next check. */
-async function takeStep(modules: CheckerModules, signal: AbortSignal): Promise<number> {
+async function runIteration(modules: CheckerModules, signal: AbortSignal): Promise<number> {
   const { store, clock } = modules;
   const [view, nowMs] = [store.view(), Math.floor(clock.wallMs())];
   if (view.cluster === undefined) return Infinity;

@@ -26,18 +26,18 @@ const RETRY_MS = 5_000;
 
 /** Writes the managers' backups, scheduled and requested, while this manager leads. Runs until the signal aborts. */
 export function keepManagersBackedUp(modules: BackupKeeperModules, signal: AbortSignal): Promise<void> {
-  const step = (): Promise<number> => takeStep(modules, signal);
+  const iterate = (): Promise<number> => runIteration(modules, signal);
   const concerns = (event: StoreEvent): boolean =>
     event.table === 'deployment' && event.row?.status.result !== undefined;
   return runDuty(
-    { name: 'managers-backup', tables: ['cluster'], concerns, retryMs: RETRY_MS, step },
+    { name: 'managers-backup', tables: ['cluster'], concerns, retryMs: RETRY_MS, iterate },
     modules,
     signal,
   );
 }
 
 /** Performs a backup that was started, or starts one that is due. Returns the time until the next check. */
-async function takeStep(modules: BackupKeeperModules, signal: AbortSignal): Promise<number> {
+async function runIteration(modules: BackupKeeperModules, signal: AbortSignal): Promise<number> {
   const { store, clock } = modules;
   const view = store.view();
   const { cluster } = view;

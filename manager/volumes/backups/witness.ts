@@ -25,8 +25,8 @@ const RETRY_MS = 2_000;
 export function keepWitnessesListed(modules: Modules, signal: AbortSignal): Promise<void> {
   const concerns = (event: StoreEvent): boolean =>
     event.table === 'volume' && isDue(event.row) && !isDue(event.previous);
-  const step = (): Promise<number> => takeStep(modules, signal);
-  return runDuty({ name: 'backup-witnesses', concerns, step }, modules, signal);
+  const iterate = (): Promise<number> => runIteration(modules, signal);
+  return runDuty({ name: 'backup-witnesses', concerns, iterate }, modules, signal);
 }
 
 function isDue(volume: Volume | undefined): boolean {
@@ -38,7 +38,7 @@ function dueVolumes({ volumes }: StoreView): Volume[] {
 }
 
 /** Lists all repositories at once, so that one that hangs delays no volume of another. */
-async function takeStep(modules: Modules, signal: AbortSignal): Promise<number> {
+async function runIteration(modules: Modules, signal: AbortSignal): Promise<number> {
   const { store, log } = modules;
   const view = store.view();
   const listings = new Map<string, Promise<Listing>>();

@@ -42,7 +42,7 @@ export class Comparison {
     return { question: this.#question, ...(isBehind && { isBehind }) };
   }
 
-  async step(volume: Row, hasServer: boolean): Promise<void> {
+  async iterate(volume: Row, hasServer: boolean): Promise<void> {
     if (hasServer) this.#outcome ??= 'current';
     const setup = comparableSetupOf(volume);
     if (setup === undefined || this.#outcome !== undefined) return;

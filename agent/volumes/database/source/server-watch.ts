@@ -28,7 +28,7 @@ export interface WatchModules {
   readonly store: (record: SourceRecord) => Promise<void>;
   readonly isFollowedVolume: (name: string) => boolean;
   readonly freeBytes: (volume: string) => Promise<number>;
-  /** Asks for a step now. */
+  /** Asks for an iteration now. */
   readonly wake: () => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -40,10 +40,10 @@ export interface WatchGoal extends Omit<SourceGoal, 'password'> {
   readonly isJoining: boolean;
 }
 
-const STEP_MS = 1_000;
-/** Until a reload or a confirmation shows, at most `QUICK_STEPS` times. */
-const QUICK_STEP_MS = 50;
-const QUICK_STEPS = 10;
+const ITERATION_MS = 1_000;
+/** Until a reload or a confirmation shows, at most `QUICK_ITERATIONS` times. */
+const QUICK_ITERATION_MS = 50;
+const QUICK_ITERATIONS = 10;
 const INSPECT_EVERY_MS = 5_000;
 const RETRY_MS_MAX = 15_000;
 /** Without pauses. */
@@ -62,7 +62,7 @@ export class ServerWatch implements Disposable {
   #inspection: { readonly facts: ServerFacts; readonly atMs: number; readonly key: string } | undefined;
   #barrier: { readonly term: number; position?: number } | undefined;
   #last: { readonly atMs: number; readonly pauses: number | undefined };
-  #quickSteps = 0;
+  #quickIterations = 0;
 
   constructor(opts: WatchOpts, modules: WatchModules) {
     const { task, clock, random } = modules;
@@ -77,7 +77,7 @@ export class ServerWatch implements Disposable {
     return this.#view;
   }
 
-  /** With a session, `step` makes the server read a changed setting, and shows the effect. */
+  /** With a session, `iterate` makes the server read a changed setting, and shows the effect. */
   get isConnected(): boolean {
     return this.#session !== undefined;
   }
@@ -86,10 +86,10 @@ export class ServerWatch implements Disposable {
     return this.#bounded(this.#modules.task.reload(this.#ending.signal));
   }
 
-  /** Looks at the server, and changes what is due. Returns the time until the next step. Never rejects. */
-  async step(goal: WatchGoal): Promise<number> {
+  /** Looks at the server, and changes what is due. Returns the time until the next iteration. Never rejects. */
+  async iterate(goal: WatchGoal): Promise<number> {
     const { task } = this.#modules;
-    if (this.#notePause()) return STEP_MS;
+    if (this.#notePause()) return ITERATION_MS;
     // The label has just been added, so the task is about to be replaced.
     if (goal.chain && !task.hasSetting && !this.#modules.record().isTouched)
       return this.#fail(NOT_LABELLED, goal);
@@ -104,9 +104,9 @@ export class ServerWatch implements Disposable {
         pace: paceAfter(this.#view.pace, seen.progress, this.#lap()),
       };
       this.#maybeConfirm(this.#session, seen, goal);
-      if (!seen.progress.mustEnd) return this.#quickSteps-- > 0 ? QUICK_STEP_MS : STEP_MS;
+      if (!seen.progress.mustEnd) return this.#quickIterations-- > 0 ? QUICK_ITERATION_MS : ITERATION_MS;
       this.#endSession();
-      return goal.isClaimed ? STEP_MS : INSPECT_EVERY_MS;
+      return goal.isClaimed ? ITERATION_MS : INSPECT_EVERY_MS;
     } catch (error) {
       this.#endSession();
       return this.#fail(messageOf(error), goal);
@@ -130,7 +130,7 @@ export class ServerWatch implements Disposable {
     if (reason !== undefined && reason !== failure?.reason)
       this.#modules.log.debug('cannot watch a database, retrying', { volume: this.#opts.volume, reason });
     this.#view = { ...this.#view, seen: undefined, pace: undefined, failure: { ms, reason } };
-    return isClaimed ? STEP_MS : Math.min(RETRY_MS_MAX, STEP_MS + ms / 10);
+    return isClaimed ? ITERATION_MS : Math.min(RETRY_MS_MAX, ITERATION_MS + ms / 10);
   }
 
   /** Returns whether the task is paused. The count of pauses leaves out those of `docker pause`. */
@@ -184,7 +184,7 @@ export class ServerWatch implements Disposable {
     if (this.#inspection?.key !== key || clock.monotonicMs() - this.#inspection.atMs >= INSPECT_EVERY_MS) {
       if (progress.waitsFor !== waitsFor?.chainId) {
         await this.#bounded(session.reload());
-        if (this.#inspection?.key !== key) this.#quickSteps = QUICK_STEPS;
+        if (this.#inspection?.key !== key) this.#quickIterations = QUICK_ITERATIONS;
       }
       this.#inspection = { facts: await this.#bounded(session.inspect()), atMs: clock.monotonicMs(), key };
     }
@@ -226,7 +226,7 @@ export class ServerWatch implements Disposable {
     session.barrier().then(
       (position) => {
         barrier.position = position;
-        this.#quickSteps = QUICK_STEPS;
+        this.#quickIterations = QUICK_ITERATIONS;
         wake();
       },
       (err: unknown) => {
@@ -243,8 +243,8 @@ export class ServerWatch implements Disposable {
     const late = new AbortController();
     let leftMs = RESPONSE_MS_MAX;
     const tick = (): void => {
-      if (!this.#notePause()) leftMs -= STEP_MS;
-      if (leftMs > 0) cancel = clock.timer(STEP_MS, tick);
+      if (!this.#notePause()) leftMs -= ITERATION_MS;
+      if (leftMs > 0) cancel = clock.timer(ITERATION_MS, tick);
       else
         late.abort(
           new Error(
@@ -252,7 +252,7 @@ export class ServerWatch implements Disposable {
           ),
         );
     };
-    let cancel = clock.timer(STEP_MS, tick);
+    let cancel = clock.timer(ITERATION_MS, tick);
     try {
       return await untilAborted(work, AbortSignal.any([late.signal, this.#ending.signal]));
     } finally {

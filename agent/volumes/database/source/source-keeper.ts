@@ -166,13 +166,13 @@ export class SourceKeeper implements AsyncDisposable {
     for (const task of tasks) task.setWaiting(this.waitsFor);
     this.#announce();
     const watch = this.#watchOf(tasks, chainOf(volume)?.id);
-    await this.#comparison.step(volume, watch !== undefined);
+    await this.#comparison.iterate(volume, watch !== undefined);
     if (volume.log === undefined) return await this.#forget(watch);
     if (this.#record.appliedTerm < this.#record.term && !watch?.isConnected) {
       await watch?.reload();
       await this.#noteApplied();
     }
-    const waitMs = await watch?.step({
+    const waitMs = await watch?.iterate({
       chain: chainOf(volume),
       isClaimed: isClaimed({ volume, record: this.#record }),
       isJoining: volume.log.claim.state === 'joining' && volume.log.claim.term === this.#record.term,

@@ -11,7 +11,7 @@ export interface CertificateModules extends DutyModules {
   readonly random: Random;
 }
 
-/** One step that waits for the authority or DNS. Its progress is in the store, so it may end at any moment. */
+/** One transition that waits for the authority or DNS. Its progress is in the store, so it may end at any moment. */
 export interface AcmeJob extends CertificateModules {
   readonly acme: AcmeSettings;
   /** Aborts when the leadership ends, or the settings or routes have changed. */

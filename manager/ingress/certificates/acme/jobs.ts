@@ -9,7 +9,7 @@ import {
   maybeCurrent,
   retryAtMsOf,
 } from '../../../orchestrator/certificates/retries.ts';
-import type { AcmeStep, CertificatePlan } from '../../../orchestrator/certificates/steps.ts';
+import type { AcmeTransition, CertificatePlan } from '../../../orchestrator/certificates/transitions.ts';
 import { isWildcard, wantedCertificates } from '../../../orchestrator/certificates/wanted.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { CertificatePatch } from '../rows.ts';
@@ -35,7 +35,7 @@ interface Running {
   readonly ended: Promise<void>;
 }
 
-/** Runs the steps that wait for the authority or the DNS hook: one at a time for a host, and a few hosts at once. */
+/** Runs the transitions that wait for the authority or the DNS hook: one at a time for a host, and a few hosts at once. */
 export class AcmeJobs implements AsyncDisposable {
   readonly #modules: CertificateModules;
   readonly #onEnd: () => void;
@@ -47,15 +47,16 @@ export class AcmeJobs implements AsyncDisposable {
     this.#onEnd = onEnd;
   }
 
-  /** Stops the jobs whose settings or routes have changed, and starts the due steps for which there is room. */
+  /** Stops the jobs whose settings or routes have changed, and starts the due transitions for which there is room. */
   follow(view: StoreView, plan: CertificatePlan): void {
     if (isTrial(view.cluster)) return;
     const acme = acmeSettingsOf(view);
     for (const { isOutdated, stop } of this.#running.values()) if (isOutdated(view, acme)) stop.abort();
     if (plan.updatesAccount && this.#hasRoomFor(ACCOUNT))
       this.#start(ACCOUNT, view, (job) => attemptAccountUpdate(job, this.#accounts));
-    for (const step of plan.acme)
-      if (this.#hasRoomFor(step.host)) this.#start(step.host, view, (job) => this.#take(step, job));
+    for (const transition of plan.acme)
+      if (this.#hasRoomFor(transition.host))
+        this.#start(transition.host, view, (job) => this.#take(transition, job));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -69,7 +70,7 @@ export class AcmeJobs implements AsyncDisposable {
     return !isWildcard(host) || [...this.#running.keys()].filter(isWildcard).length < JOBS_MAX / 2;
   }
 
-  #take({ kind, host }: AcmeStep, job: AcmeJob): Promise<void> {
+  #take({ kind, host }: AcmeTransition, job: AcmeJob): Promise<void> {
     if (kind === 'order') return attemptOrder(job, this.#accounts, host);
     return kind === 'advice' ? askForAdvice(job, host) : cleanUpRecord(job, host);
   }

@@ -1,7 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { AcmeOrder, HostCertificate, Issued } from '#proto/types/ingress/certificate.ts';
 import { newKey, readKeyedChain, refuseOtherHost } from '../../../control/certificates/pem.ts';
-import { isFromDirectory } from '../../../orchestrator/certificates/steps.ts';
+import { isFromDirectory } from '../../../orchestrator/certificates/transitions.ts';
 import { isWildcard } from '../../../orchestrator/certificates/wanted.ts';
 import { changeCertificate } from '../rows.ts';
 import type { Session } from './account.ts';
@@ -13,7 +13,7 @@ import type { Order } from './replies.ts';
 
 /*
  * Carries one order from its start to the stored certificate. The key is stored before the order is placed, and the order's
- * address before anything else is done with it. Each further step follows from the state that the authority reports. So a
+ * address before anything else is done with it. Each further transition follows from the state that the authority reports. So a
  * new leader continues wherever the last one has ended.
  */
 

@@ -70,7 +70,7 @@ export class Sender implements AsyncDisposable {
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     while (!signal.aborted) {
-      const waitMs = await this.#step(signal).catch((err: unknown) => {
+      const waitMs = await this.#iterate(signal).catch((err: unknown) => {
         if (!signal.aborted) log.warn('cannot send alerts, retrying', { receiver: this.receiver.id, err });
         return STORE_RETRY_MS;
       });
@@ -81,7 +81,7 @@ export class Sender implements AsyncDisposable {
   }
 
   /** Makes at most one call. Returns the time until the next; undefined if no message is due. */
-  async #step(signal: AbortSignal): Promise<number | undefined> {
+  async #iterate(signal: AbortSignal): Promise<number | undefined> {
     const { store, callReceiver, clock } = this.#modules;
     const { format, intervalMs } = this.receiver;
     await this.#record();

@@ -25,10 +25,10 @@ const REJOIN_AFTER_MS = 30_000;
 const FAILED_TASK_MS = 30_000;
 
 /** A change of the claim, or the time of the next one. */
-export type ClaimStep = { readonly claim: LogClaim } | { readonly dueMs: number } | undefined;
+export type ClaimTransition = { readonly claim: LogClaim } | { readonly dueMs: number } | undefined;
 
 /** Call this only while the data's node is up, and no failover is under way. */
-export function nextClaimOf(view: StoreView, volume: Logged, nowMs: number): ClaimStep {
+export function nextClaimOf(view: StoreView, volume: Logged, nowMs: number): ClaimTransition {
   const { claim, source } = volume.log;
   if (claim.state === 'async') return maybeJoin(view, volume, nowMs);
   const endsAtMs = taskEndsClaimAtMs(view, claim);
@@ -53,7 +53,7 @@ function taskEndsClaimAtMs({ tasks }: StoreView, { taskId }: LogClaim): number {
   return status.state === TaskState.Failed ? status.atMs + FAILED_TASK_MS : 0;
 }
 
-function maybeJoin(view: StoreView, volume: Logged, nowMs: number): ClaimStep {
+function maybeJoin(view: StoreView, volume: Logged, nowMs: number): ClaimTransition {
   const { claim, source } = volume.log;
   const [chain, task] = [
     standbyChainOf(volume),

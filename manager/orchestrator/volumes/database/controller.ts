@@ -83,9 +83,11 @@ function planChain(view: StoreView, volume: Logged & Placed, nowMs: number): Pla
 }
 
 function planClaim(view: StoreView, volume: Logged, nowMs: number): Plan {
-  const step = nextClaimOf(view, volume, nowMs);
-  if (step === undefined) return EMPTY_PLAN;
-  return 'claim' in step ? write(volume, { ...volume.log, claim: step.claim }) : waitUntil(step.dueMs);
+  const transition = nextClaimOf(view, volume, nowMs);
+  if (transition === undefined) return EMPTY_PLAN;
+  return 'claim' in transition
+    ? write(volume, { ...volume.log, claim: transition.claim })
+    : waitUntil(transition.dueMs);
 }
 
 /** Drops the field when the label or the data is gone, and the nodes have removed what they had for it. */

@@ -31,7 +31,7 @@ export function withoutCountingPlacedTasks(): Disposable {
 }
 
 export function withoutEstimator(): Disposable {
-  return replacing(MemoryEstimator.prototype, 'step', async () => Number.POSITIVE_INFINITY);
+  return replacing(MemoryEstimator.prototype, 'iterate', async () => Number.POSITIVE_INFINITY);
 }
 
 /** Services that move together do not see each other's tasks. */

@@ -20,7 +20,7 @@ const SERVICES = ['p', 'q', 'r', 's', 't'];
 const EVENTS = 12;
 const PAUSE_MS_MAX = 8_000;
 const DOWN_AFTER_MS = 25_000;
-/** Two measurements of a new task, the report, and the leader's next step. */
+/** Two measurements of a new task, the report, and the leader's next iteration. */
 const ESTIMATED_MS = 35_000;
 /** Replicas move a minute after the last change of a node. Estimates fall only after 15 minutes, which few histories last. */
 const CALM_MS = { usual: 1.5 * MINUTE_MS, long: 20 * MINUTE_MS };

@@ -4,7 +4,7 @@ import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
 import { signNodeCertificate } from '#manager/ca/certify.ts';
 import { requestedKey } from '#manager/ca/issue.ts';
 import { createRootCa } from '#manager/ca/root.ts';
-import { clusterAfterStep } from '#manager/ca/rotation-step.ts';
+import { clusterAfterTransition } from '#manager/ca/rotation-transition.ts';
 import { type RootModules, type SuppliedRoot, withRequestedRoot } from '#manager/control/root.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -139,7 +139,7 @@ test('an external CA for another root is not asked', async (t) => {
 test('an external CA of the old root is not asked for certificates of the new one', async (t) => {
   await using cfssl = await startCfssl(ca.root);
   const rotating = await requested(withExternal(clusterRow(ca), externalOf(cfssl)), {}, true);
-  await certifyNode(clusterAfterStep(clusterAfterStep(rotating, 'issue'), 'finish'));
+  await certifyNode(clusterAfterTransition(clusterAfterTransition(rotating, 'issue'), 'finish'));
   t.is(cfssl.requests.length, 0);
 });
 
@@ -161,7 +161,7 @@ test('rotation to a root whose key only an external CA has, and back to one with
   const cluster = withExternal(clusterRow(ca), externalOf(cfssl, outside));
   const rotating = await requested(cluster, { certificate: outside.certificate });
   t.is(rotating.rootRotation?.next.key, undefined);
-  const external = clusterAfterStep(clusterAfterStep(rotating, 'issue'), 'finish');
+  const external = clusterAfterTransition(clusterAfterTransition(rotating, 'issue'), 'finish');
   t.is(identityOf(await certifyNode(external)).nodeId, 'n1' as NodeId);
 
   const another = await createRootCa(modules);

@@ -8,7 +8,7 @@ import { createOverlay, service } from '#test/support/store-changes.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/** Runs a duty, and records its read barriers and steps. */
+/** Runs a duty, and records its read barriers and iterations. */
 async function start(duty: Omit<Duty, 'name'>) {
   const opened = await openTestStoreWith([]);
   const [clock, term, done] = [new VirtualClock(), new AbortController(), [] as string[]];
@@ -18,11 +18,11 @@ async function start(duty: Omit<Duty, 'name'>) {
     subscribe: opened.store.subscribe.bind(opened.store),
     readBarrier: async () => void done.push('barrier'),
   };
-  const step = (): ReturnType<Duty['step']> => {
-    done.push('step');
-    return duty.step();
+  const iterate = (): ReturnType<Duty['iterate']> => {
+    done.push('iteration');
+    return duty.iterate();
   };
-  const running = runDuty({ ...duty, name: 'test', step }, { store, clock, log: nullLog }, term.signal);
+  const running = runDuty({ ...duty, name: 'test', iterate }, { store, clock, log: nullLog }, term.signal);
   await clock.advance(0);
   return {
     ...{ store, clock, done },
@@ -34,30 +34,30 @@ async function start(duty: Omit<Duty, 'name'>) {
   };
 }
 
-test('duty: reads behind a barrier once, and steps again when it has asked to', async (t) => {
-  await using lab = await start({ step: () => 5_000 });
+test('duty: reads behind a barrier once, and iterates again when it has asked to', async (t) => {
+  await using lab = await start({ iterate: () => 5_000 });
   await lab.clock.advance(4_999);
-  t.deepEqual(lab.done, ['barrier', 'step']);
+  t.deepEqual(lab.done, ['barrier', 'iteration']);
   await lab.clock.advance(1);
-  t.deepEqual(lab.done, ['barrier', 'step', 'step']);
+  t.deepEqual(lab.done, ['barrier', 'iteration', 'iteration']);
 });
 
-test('duty: only a change of its tables causes a step', async (t) => {
-  await using lab = await start({ tables: ['service'], step: () => undefined });
+test('duty: only a change of its tables causes an iteration', async (t) => {
+  await using lab = await start({ tables: ['service'], iterate: () => undefined });
   await lab.store.update({ changes: [createOverlay('a')] });
   await lab.clock.advance(0);
-  t.deepEqual(lab.done, ['barrier', 'step']);
+  t.deepEqual(lab.done, ['barrier', 'iteration']);
   await lab.store.update({ changes: [service('web')] });
-  await waitFor('the next step', () => lab.done.length === 3);
+  await waitFor('the next iteration', () => lab.done.length === 3);
 });
 
-test('duty: a step that throws is repeated', async (t) => {
+test('duty: an iteration that throws is repeated', async (t) => {
   await using lab = await start({
     retryMs: 100,
-    step: () => Promise.reject<undefined>(new Error('no disk')),
+    iterate: () => Promise.reject<undefined>(new Error('no disk')),
   });
   await lab.clock.advance(100);
-  t.deepEqual(lab.done, ['barrier', 'step', 'step']);
+  t.deepEqual(lab.done, ['barrier', 'iteration', 'iteration']);
 });
 
 test('duty: one that reaches outside the cluster begins when a trial ends', async (t) => {

@@ -10,7 +10,7 @@ const LABELS = {
   'shoal.autoscale.cpu': '70%',
   'shoal.autoscale.stabilisation': '5m',
 };
-const STEP_MS = 15_000;
+const ITERATION_MS = 15_000;
 const MINUTE_MS = 60_000;
 
 /** A service whose tasks share a load of `cpus` processors; a task uses one at most. */
@@ -38,10 +38,10 @@ class ScaledService {
   /** Lets time pass, and returns the numbers of tasks in order, without repetitions. */
   pass(ms: number, load: (atMs: number) => number = () => this.cpus): number[] {
     const seen = [this.replicas];
-    for (let atMs = 0; atMs < ms; atMs += STEP_MS) {
+    for (let atMs = 0; atMs < ms; atMs += ITERATION_MS) {
       this.cpus = load(atMs);
-      this.#advisor.step();
-      this.sim.advance(STEP_MS);
+      this.#advisor.iterate();
+      this.sim.advance(ITERATION_MS);
       if (this.replicas !== seen.at(-1)) seen.push(this.replicas);
     }
     return seen;

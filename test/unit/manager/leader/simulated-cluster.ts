@@ -1,5 +1,5 @@
 import { failedStatus, statusInState } from '#agent/task/status.ts';
-import { nextStep } from '#agent/task/step.ts';
+import { nextTransition } from '#agent/task/transition.ts';
 import { RECONCILE_OPTS } from '#manager/deployments/controllers.ts';
 import { PendingWork, wholeCluster } from '#manager/leader/pending-work.ts';
 import { type ReconcileResult, reconcile } from '#manager/leader/reconcile.ts';
@@ -21,7 +21,7 @@ import { checkUsageCounters } from '#test/support/sim/checks/usage-counters.ts';
 import { sized } from '#test/support/suite.ts';
 import { clusterRow, networkRow, nodeRow } from './rows.ts';
 
-/** The outcome of one step that an agent takes with a task. */
+/** The outcome of one transition that an agent takes with a task. */
 export type Outcome = 'works' | 'fails' | 'completes' | 'hangs';
 export type DecideOutcome = (
   task: Task,
@@ -38,7 +38,7 @@ const STEPS_MAX = 200;
 const PASSES_PER_SLOT_CHECK = sized({ short: 5, full: 1 });
 
 /**
- * A simulated cluster: the real tables and controllers, with agents that follow the real rules for a task's next step.
+ * A simulated cluster: the real tables and controllers, with agents that follow the real rules for a task's next transition.
  * Time only advances through `advance` or `nowMs`.
  */
 export class SimulatedCluster {
@@ -267,9 +267,9 @@ export class SimulatedCluster {
     this.#work.add('deployments');
   }
 
-  /** Every agent takes one step with each of its tasks. Returns false if no task changed. */
+  /** Every agent takes one transition with each of its tasks. Returns false if no task changed. */
   agentsStep(): boolean {
-    const changes = [...this.view.tasks.all()].flatMap((task) => this.#agentStep(task));
+    const changes = [...this.view.tasks.all()].flatMap((task) => this.#agentTransition(task));
     this.commit(changes);
     return changes.length > 0;
   }
@@ -295,7 +295,7 @@ export class SimulatedCluster {
     this.nowMs = untilMs;
   }
 
-  #agentStep(task: Task): Change[] {
+  #agentTransition(task: Task): Change[] {
     const node = task.nodeId === undefined ? undefined : this.view.nodes.get(task.nodeId);
     if (node === undefined || node.status.state === 'down') return [];
     if (task.status.state < TaskState.Assigned || isTerminal(task.status.state)) return [];
@@ -305,16 +305,16 @@ export class SimulatedCluster {
 
   #nextStatus(task: Task): TaskStatus | undefined {
     const { status, desired, released = false } = task;
-    const step = nextStep({
+    const transition = nextTransition({
       observed: status.state,
       task: { desired, released },
       leavingSinceMs: task.updatedAtMs,
       releaseWaitMs: LIMITS.releaseWaitMsMax,
       nowMs: this.nowMs,
     });
-    if (step.kind === 'rest') return undefined;
+    if (transition.kind === 'rest') return undefined;
     const nodeMs = this.nowMs + (this.skewsMs.get(task.nodeId) ?? 0);
-    if (step.kind === 'mark') return statusInState(status, step.to, nodeMs);
+    if (transition.kind === 'mark') return statusInState(status, transition.to, nodeMs);
     const kinds = {
       prepare: 'prepare',
       start: 'start',
@@ -323,10 +323,10 @@ export class SimulatedCluster {
       shutdown: 'stop',
     } as const;
     const spec = this.view.revision(task.serviceId, task.specVersion)?.task as TaskSpec;
-    const outcome = this.outcome(task, spec, kinds[step.action]);
-    if (outcome === 'hangs' || (outcome === 'works' && step.action === 'wait')) return undefined;
+    const outcome = this.outcome(task, spec, kinds[transition.action]);
+    if (outcome === 'hangs' || (outcome === 'works' && transition.action === 'wait')) return undefined;
     if (outcome === 'fails') return failedStatus(status, 'task: non-zero exit (1)', nodeMs);
-    return statusInState(status, step.to, nodeMs);
+    return statusInState(status, transition.to, nodeMs);
   }
 
   #appliedVersions(): ReadonlyMap<NodeId, number> {

@@ -57,7 +57,7 @@ export class MeasuredCluster extends OperatedCluster {
   async measure(ms = EVERY_MS): Promise<void> {
     for (let passed = 0; passed < ms; passed += EVERY_MS) {
       this.advance(EVERY_MS);
-      await this.#estimator.step();
+      await this.#estimator.iterate();
     }
   }
 

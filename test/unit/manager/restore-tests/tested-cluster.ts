@@ -106,7 +106,7 @@ export class TestedCluster extends OperatedCluster {
     this.copy = run.copy;
   }
 
-  /** Takes one step of the leader's duty, and lets two seconds pass. */
+  /** Runs one iteration of the leader's duty, and lets two seconds pass. */
   tick(leadsSinceMs = 0): void {
     const loads = { of: () => undefined, machineOf: (id: string) => ({ ...IDLE, ...this.machines[id] }) };
     const catalog = { backups: this.backups, access: repositoryAccessOf(this.view, REPOSITORY) };

@@ -22,7 +22,7 @@ function networkNames({ view }: StackLab): string[] {
   return [...view.networks.all()].map(({ spec }) => spec.name).filter((name) => name.startsWith('shop_'));
 }
 
-test('versions: changed files reach a service in one step, and take over their names on success', async (t) => {
+test('versions: changed files reach a service in one transition, and take over their names on success', async (t) => {
   await using lab = await StackLab.open();
   await lab.deploy(tls(1));
   await lab.submit(tls(2));

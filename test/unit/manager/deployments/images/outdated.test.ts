@@ -174,7 +174,7 @@ test('daily check: asks nothing until it is on, then once a day, and hourly afte
   const duty = dailyImageCheck(modules, new AbortController().signal);
   const requestsAt = async (hour: number): Promise<string[]> => {
     site.nowMs = hour * HOUR_MS;
-    await duty.step();
+    await duty.iterate();
     return site.requests.splice(0).sort();
   };
   t.deepEqual(await requestsAt(0), []);

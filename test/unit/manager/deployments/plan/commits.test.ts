@@ -15,8 +15,8 @@ function storeOf({ view, nowMs }: SimulatedStack): StoreCopy {
   return new TablesCopy((view as TablesView).copy(), view.version, nowMs);
 }
 
-/** Commits the next step of the stack's deployment. A user's write is applied after the step was planned, and before it. */
-function commitStep(store: StoreCopy, ofUser: readonly Change[] = []): Promise<void> {
+/** Commits the next transition of the stack's deployment. A user's write is applied after the transition was planned, and before it. */
+function commitTransition(store: StoreCopy, ofUser: readonly Change[] = []): Promise<void> {
   const view = store.view();
   const { changes } = planStack(view, 'shop', { nowMs: store.nowMs });
   const update: StoreCopy['update'] = (planned) => {
@@ -47,19 +47,19 @@ const RACES: Readonly<Record<string, (sim: SimulatedStack) => Change>> = {
 };
 
 for (const [what, changeOf] of Object.entries(RACES))
-  test(`a step that was planned before ${what} changes nothing`, async (t) => {
+  test(`a transition that was planned before ${what} changes nothing`, async (t) => {
     const sim = deployed(spec('web:1'));
     sim.submit([spec('web:2'), spec('new:1')]);
     const store = storeOf(sim);
-    await t.throwsAsync(commitStep(store, [changeOf(sim)]), { code: 'OUT_OF_SEQUENCE' });
+    await t.throwsAsync(commitTransition(store, [changeOf(sim)]), { code: 'OUT_OF_SEQUENCE' });
     t.is(store.view().services.byName('shop_new'), undefined);
   });
 
-test('a step with more changes than an entry usually has is one transaction', async (t) => {
+test('a transition with more changes than an entry usually has is one transaction', async (t) => {
   const sim = deployed(spec('web:1'));
   sim.submit(Array.from({ length: 900 }, (_, index) => spec(`s${index}:1`)));
   const store = storeOf(sim);
-  await commitStep(store);
+  await commitTransition(store);
   t.deepEqual([store.view().version, store.view().services.size], [sim.view.version + 1, 901]);
 });
 
@@ -71,7 +71,7 @@ test('each deployment that ends is counted once, by its result', async (t) => {
   const counted: (Labels | undefined)[] = [];
   const counter = () => ({ inc: (_by?: number, labels?: Labels) => void counted.push(labels) });
   store.subscribe(deploymentResultRecorder(nullLog, { ...nullMetrics, counter }));
-  await commitStep(store);
-  await commitStep(store);
+  await commitTransition(store);
+  await commitTransition(store);
   t.deepEqual(counted, [{ result: 'aborted' }]);
 });

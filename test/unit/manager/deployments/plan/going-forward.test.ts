@@ -288,7 +288,7 @@ test('restore: all services change at once, and no job runs', (t) => {
   t.is(sim.tasksOf('migrate').length, 1);
 });
 
-test('a step with more than 500 changes is one pass', (t) => {
+test('a transition with more than 500 changes is one pass', (t) => {
   const sim = new SimulatedStack();
   const services = Array.from({ length: 260 }, (_, index) => spec(`s${index}:1`, { replicas: 0 }));
   sim.invariant = (view) =>

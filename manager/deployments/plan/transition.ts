@@ -16,8 +16,8 @@ import { settleObjects } from './objects.ts';
 /** A deployment ends without the tasks of a removed service if they take longer to stop. */
 export const STOP_WAIT_MS_MAX = 120_000;
 
-/** Everything from which the next step of a deployment is decided. */
-export interface StepInput
+/** Everything from which the next transition of a deployment is decided. */
+export interface TransitionInput
   extends Pick<
     ReconcileContext,
     | 'imageFetches'
@@ -34,17 +34,17 @@ export interface StepInput
 }
 
 /** The next status of a deployment, and the changes that share its transaction. */
-export interface Step {
+export interface Transition {
   readonly status: DeploymentStatus;
   readonly changes?: readonly Change[];
   readonly requeueAtMs?: number;
 }
 
-export function withStatus(input: StepInput, status: DeploymentStatus): StepInput {
+export function withStatus(input: TransitionInput, status: DeploymentStatus): TransitionInput {
   return { ...input, deployment: { ...input.deployment, status } };
 }
 
-export function enter({ deployment, nowMs }: StepInput, stage: DeploymentStage): DeploymentStatus {
+export function enter({ deployment, nowMs }: TransitionInput, stage: DeploymentStage): DeploymentStatus {
   return { ...deployment.status, stage, stageSinceMs: nowMs };
 }
 
@@ -59,7 +59,7 @@ export function endedStatus(
 }
 
 /** Writes the result, and removes the networks, secrets and configs that are no longer needed. */
-export function finish({ view, deployment, nowMs }: StepInput, result: DeploymentResult): Step {
+export function finish({ view, deployment, nowMs }: TransitionInput, result: DeploymentResult): Transition {
   const ending = { succeeded: result === 'succeeded', kept: keptDeployments(view, deployment.stack) };
   return {
     status: endedStatus(deployment.status, result, nowMs),
@@ -72,7 +72,7 @@ export function removal(id: ServiceId): Change {
 }
 
 /** Returns until when the deployment waits for tasks of the services that it has removed; 0 if none still runs. */
-export function stoppingUntilMs({ view, deployment }: StepInput): number {
+export function stoppingUntilMs({ view, deployment }: TransitionInput): number {
   const stopping = deployment.status.changed.filter(({ serviceId, isLeft }) => {
     return (
       !isLeft &&

@@ -12,13 +12,13 @@ import { coveringWildcard } from './wildcards.ts';
 const UNUSED_KEPT_MS = 7 * 24 * 3_600_000;
 
 /**
- * Steps that need only the store.
+ * Transitions that need only the store.
  * - `issue`: the cluster authority issues a certificate.
  * - `copy`: the certificate in a secret is checked and copied.
  * - `retire`, `reuse`: the last route of the host has gone, or one has returned.
  */
 type LocalKind = 'issue' | 'copy' | 'retire' | 'reuse' | 'delete';
-/** Steps that wait for the authority or the DNS hook. */
+/** Transitions that wait for the authority or the DNS hook. */
 type AcmeKind = 'order' | 'advice' | 'clean-up';
 
 interface Timed<Kind> {
@@ -32,16 +32,16 @@ interface HostState {
   readonly row: HostCertificate | undefined;
 }
 
-export type LocalStep = HostState & Timed<LocalKind>;
-export type AcmeStep = HostState & Timed<AcmeKind>;
+export type LocalTransition = HostState & Timed<LocalKind>;
+export type AcmeTransition = HostState & Timed<AcmeKind>;
 
 export interface CertificatePlan {
-  /** The steps that are due, the most urgent first. */
-  readonly local: readonly LocalStep[];
-  readonly acme: readonly AcmeStep[];
+  /** The transitions that are due, the most urgent first. */
+  readonly local: readonly LocalTransition[];
+  readonly acme: readonly AcmeTransition[];
   /** The authority has another email address than the swarm's label. */
   readonly updatesAccount: boolean;
-  /** When the next of the other steps is due; Infinity if there is none. */
+  /** When the next of the other transitions is due; Infinity if there is none. */
   readonly nextAtMs: number;
 }
 
@@ -58,13 +58,15 @@ export function acmeContextOf(view: StoreView, nowMs: number): AcmeContext {
 export function planCertificates(view: StoreView, nowMs: number): CertificatePlan {
   const context = acmeContextOf(view, nowMs);
   const states = hostStatesOf(view, nowMs);
-  const withState = <Kind>(state: HostState, step: Timed<Kind> | undefined): (HostState & Timed<Kind>)[] =>
-    step === undefined ? [] : [{ ...state, ...step }];
-  const local = states.flatMap((state) => withState(state, localStepOf(state, nowMs)));
-  const acme = states.flatMap((state) => withState(state, acmeStepOf(state, context)));
+  const withState = <Kind>(
+    state: HostState,
+    transition: Timed<Kind> | undefined,
+  ): (HostState & Timed<Kind>)[] => (transition === undefined ? [] : [{ ...state, ...transition }]);
+  const local = states.flatMap((state) => withState(state, localTransitionOf(state, nowMs)));
+  const acme = states.flatMap((state) => withState(state, acmeTransitionOf(state, context)));
   const accountAtMs = accountUpdateAtMs(context);
-  const due = <Step extends Timed<unknown>>(steps: Step[]): Step[] =>
-    steps.filter(({ atMs }) => atMs <= nowMs).sort((a, b) => a.atMs - b.atMs);
+  const due = <Transition extends Timed<unknown>>(transitions: Transition[]): Transition[] =>
+    transitions.filter(({ atMs }) => atMs <= nowMs).sort((a, b) => a.atMs - b.atMs);
   return {
     local: due(local),
     acme: due(acme),
@@ -100,8 +102,8 @@ function hostStatesOf(view: StoreView, nowMs: number): HostState[] {
   }));
 }
 
-function localStepOf({ wanted, row }: HostState, nowMs: number): Timed<LocalKind> | undefined {
-  if (wanted === undefined) return row && unusedStepOf(row, nowMs);
+function localTransitionOf({ wanted, row }: HostState, nowMs: number): Timed<LocalKind> | undefined {
+  if (wanted === undefined) return row && unusedTransitionOf(row, nowMs);
   if (row?.unusedSinceMs !== undefined) return { kind: 'reuse', atMs: 0 };
   const issue = { kind: 'issue', atMs: issueAtMs(wanted, row, nowMs) } as const;
   if (wanted.source !== 'secret' || row?.issued?.origin === wanted.origin) return issue;
@@ -120,7 +122,7 @@ function issueAtMs({ source }: Wanted, row: HostCertificate | undefined, nowMs: 
 }
 
 /** Only what has cost a request to an authority is worth keeping. */
-function unusedStepOf(row: HostCertificate, nowMs: number): Timed<LocalKind> {
+function unusedTransitionOf(row: HostCertificate, nowMs: number): Timed<LocalKind> {
   if (row.unusedSinceMs !== undefined) return { kind: 'delete', atMs: row.unusedSinceMs + UNUSED_KEPT_MS };
   const { issued, order, dnsRecord, failure } = row;
   const isKept =
@@ -128,7 +130,10 @@ function unusedStepOf(row: HostCertificate, nowMs: number): Timed<LocalKind> {
   return { kind: isKept ? 'retire' : 'delete', atMs: nowMs };
 }
 
-function acmeStepOf({ host, wanted, row }: HostState, context: AcmeContext): Timed<AcmeKind> | undefined {
+function acmeTransitionOf(
+  { host, wanted, row }: HostState,
+  context: AcmeContext,
+): Timed<AcmeKind> | undefined {
   if (row === undefined) return undefined;
   const { acme, nowMs } = context;
   const mayOrder = wanted?.source === 'acme' && obstacleFor(host, acme) === undefined;

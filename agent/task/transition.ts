@@ -2,10 +2,10 @@ import type { AssignedTask } from '#proto/types/assignments.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 
 /**
- * The next step of a task. `mark` changes only the state. `perform` calls the controller and changes the state on
+ * The next transition of a task. `mark` changes only the state. `perform` calls the controller and changes the state on
  * success. `rest` waits for a change, or until a time.
  */
-export type Step =
+export type Transition =
   | { readonly kind: 'mark'; readonly to: TaskState }
   | { readonly kind: 'perform'; readonly action: TaskAction; readonly to: TaskState }
   | { readonly kind: 'rest'; readonly untilMs?: number };
@@ -13,7 +13,7 @@ export type Step =
 /** Actions of the executor's TaskController. `leave` is drain followed by shutdown. */
 export type TaskAction = 'prepare' | 'start' | 'wait' | 'leave' | 'shutdown';
 
-export interface StepInput {
+export interface TransitionInput {
   readonly observed: TaskState;
   readonly task: Pick<AssignedTask, 'desired' | 'released'>;
   /** Time at which the task was asked to stop, on this node's clock. Absent if it has not been asked. */
@@ -23,16 +23,16 @@ export interface StepInput {
   readonly nowMs: number;
 }
 
-const REST: Step = { kind: 'rest' };
+const REST: Transition = { kind: 'rest' };
 
-/** Returns the next step of a task, from Accepted to its end. Never leads to an earlier state. */
-export function nextStep(input: StepInput): Step {
+/** Returns the next transition of a task, from Accepted to its end. Never leads to an earlier state. */
+export function nextTransition(input: TransitionInput): Transition {
   if (isTerminal(input.observed)) return REST;
-  if (input.task.desired >= TaskState.Shutdown) return leavingStep(input);
-  return runningStep(input);
+  if (input.task.desired >= TaskState.Shutdown) return leavingTransition(input);
+  return runningTransition(input);
 }
 
-function runningStep({ observed, task }: StepInput): Step {
+function runningTransition({ observed, task }: TransitionInput): Transition {
   switch (observed) {
     case TaskState.Assigned:
       return { kind: 'mark', to: TaskState.Accepted };
@@ -52,10 +52,16 @@ function runningStep({ observed, task }: StepInput): Step {
 }
 
 /**
- * Returns the next step of a task that must stop. A running task may still receive requests: it first waits until it is
+ * Returns the next transition of a task that must stop. A running task may still receive requests: it first waits until it is
  * released or its waiting time is over, and then for its open connections (`leave`). Other tasks stop at once.
  */
-function leavingStep({ observed, task, leavingSinceMs, releaseWaitMs, nowMs }: StepInput): Step {
+function leavingTransition({
+  observed,
+  task,
+  leavingSinceMs,
+  releaseWaitMs,
+  nowMs,
+}: TransitionInput): Transition {
   if (observed !== TaskState.Running) return { kind: 'perform', action: 'shutdown', to: TaskState.Shutdown };
   const overdueMs = (leavingSinceMs ?? nowMs) + releaseWaitMs;
   if (task.released || nowMs >= overdueMs)

@@ -1,7 +1,7 @@
 import type { Cluster, Node, NodeTls, RootRotation, Stored } from '#proto/types/objects.ts';
 
 /**
- * The next step of replacing the root certificate:
+ * The next transition of replacing the root certificate:
  * - `issue`: every node trusts the new root, so it may sign certificates.
  * - `finish`: every node has a certificate of the new root, so the old root is dropped.
  * - `forget`: no node needs the cross-signed roots any more.
@@ -9,16 +9,16 @@ import type { Cluster, Node, NodeTls, RootRotation, Stored } from '#proto/types/
  * Nodes that are down delay only `forget`. When such a node returns, it verifies the new root with the cross-signed roots,
  * and proves its identity with the key of its last certificate to get a new certificate.
  */
-export type RotationStep = 'issue' | 'finish' | 'forget';
+export type RotationTransition = 'issue' | 'finish' | 'forget';
 
 type RootState = Pick<Cluster, 'rootCa' | 'rootRotation'>;
 type NodeFacts = Pick<Node, 'description' | 'status'>;
 
-/** Returns the next step of the rotation if the nodes are ready for it; otherwise undefined. */
-export function rotationStep(
+/** Returns the next transition of the rotation if the nodes are ready for it; otherwise undefined. */
+export function rotationTransition(
   { rootCa, rootRotation }: RootState,
   nodes: readonly NodeFacts[],
-): RotationStep | undefined {
+): RotationTransition | undefined {
   if (rootRotation === undefined) {
     const isForgettable =
       rootCa.crossSigned !== undefined && nodes.every((node) => usesOnly(node, rootCa.digest));
@@ -41,17 +41,17 @@ function usesOnly({ description }: NodeFacts, digest: string): boolean {
   return tls?.issuer === digest && tls.trusted.every((root) => root === digest);
 }
 
-/** Returns the cluster after the step. */
-export function clusterAfterStep<Row extends Omit<Cluster, keyof Stored>>(
+/** Returns the cluster after the transition. */
+export function clusterAfterTransition<Row extends Omit<Cluster, keyof Stored>>(
   cluster: Row,
-  step: RotationStep,
+  transition: RotationTransition,
 ): Row {
   const { rootRotation, rootCa, ...rest } = cluster;
-  if (step === 'forget') {
+  if (transition === 'forget') {
     const { crossSigned: _, ...root } = rootCa;
     return { ...cluster, rootCa: root };
   }
   const { next, joinSecrets } = rootRotation as RootRotation;
-  if (step === 'issue') return { ...cluster, rootRotation: { ...rootRotation, issuing: true } };
+  if (transition === 'issue') return { ...cluster, rootRotation: { ...rootRotation, issuing: true } };
   return { ...rest, rootCa: next, joinSecrets } as Omit<Cluster, keyof Stored> as Row;
 }

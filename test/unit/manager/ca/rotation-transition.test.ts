@@ -1,5 +1,5 @@
 import test from 'ava';
-import { clusterAfterStep, rotationStep } from '#manager/ca/rotation-step.ts';
+import { clusterAfterTransition, rotationTransition } from '#manager/ca/rotation-transition.ts';
 import type { Cluster, Node, NodeTls } from '#proto/types/objects.ts';
 import type { NodeState } from '#proto/types/states.ts';
 import { clusterRow, nodeRow } from '../leader/rows.ts';
@@ -66,19 +66,19 @@ const cases = [
 
 for (const [title, cluster, nodes, expected] of cases)
   test(`root rotation, ${title}`, (t) => {
-    t.is(rotationStep(cluster, nodes), expected);
+    t.is(rotationTransition(cluster, nodes), expected);
   });
 
 test('root rotation: a node of an older release that is up holds it up', (t) => {
   const { description, status } = nodeRow('old-release');
-  t.is(rotationStep(distributing, [{ status, ...(description && { description }) }]), undefined);
+  t.is(rotationTransition(distributing, [{ status, ...(description && { description }) }]), undefined);
 });
 
-test('root rotation: the steps lead from the old root to the new one with its join secrets', (t) => {
-  const signing = clusterAfterStep(distributing, 'issue');
+test('root rotation: the transitions lead from the old root to the new one with its join secrets', (t) => {
+  const signing = clusterAfterTransition(distributing, 'issue');
   t.deepEqual(signing, issuing);
-  const ended = clusterAfterStep(signing, 'finish');
+  const ended = clusterAfterTransition(signing, 'finish');
   t.deepEqual(ended, { ...stable, rootCa: NEXT, joinSecrets: SECRETS });
   const { crossSigned: _, ...root } = NEXT;
-  t.deepEqual(clusterAfterStep(ended, 'forget').rootCa, root);
+  t.deepEqual(clusterAfterTransition(ended, 'forget').rootCa, root);
 });
