@@ -329,7 +329,7 @@ function isMutable({ name, type, initializer }: ts.VariableDeclaration, code: st
   return new RegExp(`(?<![\\w.#])${name.text}${change.source}`).test(code);
 }
 
-test('build steps: their execution cannot reach the stage, so the cache key covers all that it reads', (t) => {
+test('build instructions: their execution cannot reach the stage, so the cache key covers all that it reads', (t) => {
   for (const [file, source] of sources)
     if (within(file, 'agent/core/build/execute'))
       t.notRegex(source.text, /\b(StageBuild|BuildOptions|Build|\w+Instruction)\b[^\n]* from '/, file);

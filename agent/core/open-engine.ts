@@ -12,10 +12,10 @@ import { ContainerSet } from './containers/container-set.ts';
 import { ContainerEngine } from './containers/containers.ts';
 import { Creator } from './containers/creator.ts';
 import { ExitHandler } from './containers/exits.ts';
+import { InstructionRuns } from './containers/instructions/instruction-runs.ts';
 import { noteOomKills, pollOomKills } from './containers/oom-kills.ts';
 import { Remover } from './containers/remover.ts';
 import { Starter } from './containers/starter.ts';
-import { StepRuns } from './containers/steps/step-runs.ts';
 import { Updater } from './containers/updater.ts';
 import type { CoreModules } from './core-modules.ts';
 import { checkDefaults, type EngineOpts, engineGroup } from './defaults.ts';
@@ -81,7 +81,7 @@ export interface Engine extends AsyncDisposable {
   readonly updater: Updater;
   readonly files: ContainerFiles;
   /** Runs the RUN instructions of image builds. */
-  readonly steps: StepRuns;
+  readonly instructions: InstructionRuns;
 }
 
 const WORKERS = 8;
@@ -132,7 +132,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   const containers = new ContainerEngine(core, { creator, starter, exits, remover, execs, onStarted });
   const membership = new NetworkMembership(core, { bundles });
   const updater = new Updater(core, { starter });
-  const steps = new StepRuns(core, { creator });
+  const instructions = new InstructionRuns(core, { creator });
   const files = new ContainerFiles(core);
   const running = stack.move();
   return {
@@ -142,7 +142,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
     execs,
     membership,
     updater,
-    steps,
+    instructions,
     files,
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };

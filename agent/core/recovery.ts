@@ -183,7 +183,7 @@ function hasBundle(core: CoreModules, id: string): boolean {
 
 /**
  * Removes bundles, folders and control groups without a stored container. They belong to interrupted creations or
- * build steps.
+ * build instructions.
  */
 async function removeLeftovers(core: CoreModules): Promise<void> {
   const { opts, runtime, containers, rootfs, cgroups } = core;

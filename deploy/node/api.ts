@@ -60,7 +60,7 @@ export function builderModules(
   const { blocks, bsize } = statfsSync(store.root);
   const rules = buildCacheRules(builder, blocks * bsize);
   const cache = new BuildCache({ rules }, { ...shared, store, log }, [caches]);
-  return { ...shared, images, runner: engine.steps, caches, cache };
+  return { ...shared, images, runner: engine.instructions, caches, cache };
 }
 
 /** Returns the routes of this machine. Those of the cluster are loaded with the swarm. */

@@ -1,4 +1,4 @@
-import { buildsGroupPath } from '#agent/core/containers/steps/builds-group.ts';
+import { buildsGroupPath } from '#agent/core/containers/instructions/builds-group.ts';
 import type { CoreModules } from '#agent/core/core-modules.ts';
 import { engineGroup } from '#agent/core/defaults.ts';
 import { type NodeMemory, readNodeMemory, readUsedMemory } from '#agent/core/linux/cgroups/cgroup-memory.ts';
@@ -76,7 +76,7 @@ function pressureText(memory: Memory): string {
   );
 }
 
-/** Returns the node's memory. What build steps use counts as available: they are limited, and the kernel kills them first. */
+/** Returns the node's memory. What build instructions use counts as available: they are limited, and the kernel kills them first. */
 export function readMemoryWithoutBuilds({ cgroups, opts }: Pick<CoreModules, 'cgroups' | 'opts'>): Memory {
   const { totalBytes, availableBytes } = readNodeMemory(cgroups, engineGroup(opts));
   return { totalBytes, availableBytes: availableBytes + readUsedMemory(cgroups, buildsGroupPath(opts)) };

@@ -2,7 +2,7 @@ import type { ArgDeclaration, Dockerfile } from './instructions.ts';
 import { type Environment, expandWord } from './shell-words.ts';
 import type { BuildStyle } from './style.ts';
 
-/** Arguments that RUN steps get without an ARG instruction, in upper or lower case. They are not part of any image. */
+/** Arguments that RUN instructions get without an ARG instruction, in upper or lower case. They are not part of any image. */
 const PROXIES: readonly string[] = ['HTTP_PROXY', 'HTTPS_PROXY', 'FTP_PROXY', 'NO_PROXY', 'ALL_PROXY'];
 
 /** Arguments that direct the builder itself. */
@@ -29,7 +29,7 @@ interface EvaluatedArg {
 /** The build arguments: declared by ARG instructions, with values from `--build-arg`. */
 export class BuildArgs {
   readonly style: BuildStyle;
-  /** The proxy variables of RUN steps. */
+  /** The proxy variables of RUN instructions. */
   readonly proxies: Environment;
   readonly #given: Environment;
   readonly #escape: string;

@@ -48,7 +48,7 @@ export interface CopyInstruction {
 export interface RunInstruction<Mount = RunMount> {
   readonly kind: 'run';
   readonly command: CommandLine;
-  /** Network of the step: `default`, `none` or `host`. */
+  /** Network of the instruction: `default`, `none` or `host`. */
   readonly network?: string;
   readonly mounts: readonly Mount[];
   /** `--security=insecure`: the command has all privileges. */

@@ -6,7 +6,7 @@ import { type Environment, expandWord } from './shell-words.ts';
 import { findStage, sourcesOf, stageByName } from './stage-references.ts';
 
 /** The instructions that change files. The others only change the image's configuration. */
-export const FILE_STEPS: readonly Instruction['kind'][] = ['run', 'copy', 'add', 'workdir'];
+export const FILE_INSTRUCTIONS: readonly Instruction['kind'][] = ['run', 'copy', 'add', 'workdir'];
 
 /** Returns the indexes of the last stage and of all stages that it depends on, in order. Pure. */
 export function neededStages({ stages, escape: escapeChar }: Dockerfile, metaArgs: Environment): number[] {
@@ -35,25 +35,25 @@ export function dependenciesOf(
   const copied = stage.instructions
     .flatMap(sourcesOf)
     .map((from) => resultOrNothing(() => findStage(stages, from, index)));
-  // Steps read the files of a build context directly, so its stage runs only for FROM.
+  // Instructions read the files of a build context directly, so its stage runs only for FROM.
   return [base, ...copied.filter((found) => !stages[found ?? -1]?.isContext)].filter(
     (found) => found !== undefined,
   );
 }
 
-/** Returns whether a step after instruction `at` of a stage reads files. The last stage is the target of the build. Pure. */
+/** Returns whether an instruction after the one at index `at` of a stage reads files. The last stage is the target of the build. Pure. */
 export function areFilesNeededAfter(
   { stages }: Pick<Dockerfile, 'stages'>,
   index: number,
   at: number,
 ): boolean {
   const later = stages[index]?.instructions.slice(at + 1) ?? [];
-  return index < stages.length - 1 || later.some(({ kind }) => FILE_STEPS.includes(kind));
+  return index < stages.length - 1 || later.some(({ kind }) => FILE_INSTRUCTIONS.includes(kind));
 }
 
 /**
  * Returns the paths and patterns of the build context that the stages copy or mount; undefined if they depend on variables,
- * or if a step uses the whole context.
+ * or if an instruction uses the whole context.
  */
 export function contextPaths(
   { stages }: Pick<Dockerfile, 'stages'>,

@@ -35,7 +35,7 @@ interface OutlineArg {
   readonly line: number;
 }
 
-/** A secret, an SSH agent or a cache folder that steps mount. */
+/** A secret, an SSH agent or a cache folder that instructions mount. */
 export interface OutlineMount {
   readonly id: string;
   readonly required: boolean;
@@ -64,16 +64,18 @@ export function outlineOf(
   const dockerfile = readDockerfile(text);
   const file = lintFileOf(text);
   const stages = indexes.flatMap((index) => dockerfile.stages[index] ?? []);
-  const steps = stages.flatMap(({ instructions }) => instructions);
+  const instructions = stages.flatMap((stage) => stage.instructions);
   const target = file.stages[indexes.at(-1) ?? -1];
-  const mounts = steps.flatMap((step) =>
-    step.kind === 'run' ? mountsAsWritten(step.mounts).map((mount) => ({ mount, line: step.line ?? 0 })) : [],
+  const mounts = instructions.flatMap((instruction) =>
+    instruction.kind === 'run'
+      ? mountsAsWritten(instruction.mounts).map((mount) => ({ mount, line: instruction.line ?? 0 }))
+      : [],
   );
   const ofType = (type: 'secret' | 'ssh' | 'cache'): OutlineMount[] => distinct(mounts, type);
   return {
     name: target?.name.toLowerCase() ?? '',
     description: target ? descriptionOf(file, target.from, target.name) : '',
-    args: argsOf(file, [...usedGlobals(dockerfile.metaArgs, stages), ...steps], given),
+    args: argsOf(file, [...usedGlobals(dockerfile.metaArgs, stages), ...instructions], given),
     secrets: ofType('secret'),
     ssh: ofType('ssh'),
     caches: ofType('cache'),

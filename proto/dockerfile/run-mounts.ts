@@ -4,7 +4,7 @@ import { parseBoolean } from '../base/text.ts';
 import { splitCsv } from './split.ts';
 import { suggestion } from './suggestion.ts';
 
-/** A `--mount` as written. Its options are checked when the step runs, because they may contain variables. */
+/** A `--mount` as written. Its options are checked when the instruction runs, because they may contain variables. */
 export interface WrittenMount {
   /** `key=value` or `key`. */
   readonly fields: readonly string[];
@@ -54,7 +54,7 @@ export type RunMount =
 
 interface ClientMount {
   readonly id: string;
-  /** Whether the step fails if the client does not provide the secret or SSH agent. */
+  /** Whether the instruction fails if the client does not provide the secret or SSH agent. */
   readonly required: boolean;
   readonly uid: number;
   readonly gid: number;

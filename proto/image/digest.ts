@@ -43,5 +43,5 @@ export function chainIds(diffIds: readonly Digest[]): Digest[] {
   return chain;
 }
 
-/** Digest of an empty tar archive: the layer of a build step that changed no file. */
+/** Digest of an empty tar archive: the layer of a build instruction that changed no file. */
 export const EMPTY_DIFF_ID: Digest = sha256Of(new Uint8Array(1024));

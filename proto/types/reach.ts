@@ -5,7 +5,7 @@ import type { LabelMap } from './specs.ts';
  * the nodes and the outside, but no metadata service. The managers decide it for tasks, and a node for its other containers.
  */
 export interface Reach {
-  /** The containers of one project, of one preview or of one build step. Absent for the default project. */
+  /** The containers of one project, of one preview or of one build instruction. Absent for the default project. */
   readonly zone?: string;
   /** The names of the networks on which it exchanges packets only with containers of its zone. */
   readonly apartOn?: readonly string[];
@@ -31,7 +31,7 @@ export interface NetworkRules {
 export interface ClusterReach {
   /** The addresses of metadata services that Shoal does not know. */
   readonly metadataAddresses?: readonly string[];
-  /** By project: the values of its exceptions `node-port`, separated by commas. They apply to its build steps. */
+  /** By project: the values of its exceptions `node-port`, separated by commas. They apply to its build instructions. */
   readonly buildPorts?: LabelMap;
 }
 

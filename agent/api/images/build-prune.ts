@@ -4,7 +4,7 @@ import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.
 import type { BuilderModules } from '../../core/build/build.ts';
 import { recordTest } from '../../core/build/cache/filters.ts';
 import { bytesFreedBy, type CacheRule } from '../../core/build/cache/records.ts';
-import { pruneClassicSteps } from '../../core/image/prune.ts';
+import { pruneClassicInstructions } from '../../core/image/prune.ts';
 
 const AGES = ['until', 'unused-for'];
 const CONDITIONS = ['id', 'parent', 'type', 'description', 'inuse', 'shared', 'private'];
@@ -19,7 +19,7 @@ export async function pruneBuildCache(
   const rule = ruleOf(query, clock.wallMs());
   const isLimited = Object.keys(rule).some((key) => key !== 'all');
   await images.kept.tryRefresh();
-  const classic = isLimited ? { removals: [], bytes: 0 } : await pruneClassicSteps(images.store);
+  const classic = isLimited ? { removals: [], bytes: 0 } : await pruneClassicInstructions(images.store);
   const removed = await cache.prune(rule);
   const ids = [
     ...classic.removals.flatMap((removal) => ('Deleted' in removal ? [removal.Deleted] : [])),

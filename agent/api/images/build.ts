@@ -44,7 +44,7 @@ export function buildRoutes(modules: BuilderModules, buildkit?: Buildkit): Route
   ];
 }
 
-/** The classic builder keeps its steps as images and containers of the node, which no project owns. */
+/** The classic builder keeps its instructions as images and containers of the node, which no project owns. */
 function refuseClassic({ name, rights }: Caller): void {
   if (rights.isAdministrator) return;
   throw new ShoalError(

@@ -31,9 +31,11 @@ export const CONTAINER_FIELDS = {
  * Returns the command of the last build step from the image history; undefined if the image was not built by steps. `|1
  * a=b /bin/sh -c …` is a step with one build argument.
  */
-function stepCommand(history: ImageConfig['history']): string[] | undefined {
-  const step = /^(?:(\|\d+ .*?) )?\/bin\/sh -c (.*)$/s.exec(history?.at(-1)?.created_by ?? '');
-  return step ? [...(step[1]?.split(' ') ?? []), '/bin/sh', '-c', step[2] ?? ''] : undefined;
+function instructionCommand(history: ImageConfig['history']): string[] | undefined {
+  const instruction = /^(?:(\|\d+ .*?) )?\/bin\/sh -c (.*)$/s.exec(history?.at(-1)?.created_by ?? '');
+  return instruction
+    ? [...(instruction[1]?.split(' ') ?? []), '/bin/sh', '-c', instruction[2] ?? '']
+    : undefined;
 }
 
 /** Returns the fields `Created` and `Config`, and for older API versions `Container` and `ContainerConfig`. */
@@ -51,11 +53,11 @@ export function configFields(image: Omit<Partial<ImageConfig>, 'rootfs'>, minor:
   };
 }
 
-/** Returns `ContainerConfig`: the configuration of the committed container, or of the image's last build step. */
+/** Returns `ContainerConfig`: the configuration of the committed container, or of the image's last build instruction. */
 function containerConfig(image: Parameters<typeof configFields>[0], minor: number): object {
   const { container_config: committed, config, history } = image;
   if (committed) return { ...runConfigFields(committed, minor), ...committed };
-  const command = stepCommand(history);
+  const command = instructionCommand(history);
   return { ...runConfigFields(config ?? {}, minor), ...(command && { Cmd: command }) };
 }
 

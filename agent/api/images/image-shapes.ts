@@ -127,27 +127,27 @@ function graphData(store: ImageStore, image: StoredImage): object | null {
 }
 
 /**
- * Returns the response of GET /images/{name}/history, the last step first. Only steps built on this node have an image
+ * Returns the response of GET /images/{name}/history, the last instruction first. Only instructions built on this node have an image
  * id.
  */
 export function historyShape(store: ImageStore, image: StoredImage): object[] {
   const sizes = image.chain.map((chainId) => store.layerStore.get(chainId)?.size ?? 0);
-  const steps = (image.config.history ?? []).map((step) => ({
-    step,
-    size: step.empty_layer ? 0 : (sizes.shift() ?? 0),
+  const entries = (image.config.history ?? []).map((entry) => ({
+    entry,
+    size: entry.empty_layer ? 0 : (sizes.shift() ?? 0),
   }));
   let current: StoredImage | undefined = image;
-  return steps.reverse().map(({ step, size }) => {
+  return entries.reverse().map(({ entry, size }) => {
     const known = current;
     current = known?.parent === undefined ? undefined : store.table.get(known.parent);
     const tags = known ? tagsOf(store.table.namesOf(known.id)) : [];
     return {
       Id: known?.id ?? '<missing>',
-      Created: Math.floor(Date.parse(step.created ?? '') / 1000) || 0,
-      CreatedBy: step.created_by ?? '',
+      Created: Math.floor(Date.parse(entry.created ?? '') / 1000) || 0,
+      CreatedBy: entry.created_by ?? '',
       Tags: tags.length > 0 ? tags : null,
       Size: size,
-      Comment: step.comment ?? '',
+      Comment: entry.comment ?? '',
     };
   });
 }

@@ -50,7 +50,7 @@ export function solveMethod(
     const names = [...new Set(attrs.flatMap((each) => each['name'] ?? []))].join(',');
     try {
       const exporterResponse = await runBuild(builds, request, signal, modules);
-      // Clients probe the daemon with internal builds, which can neither run steps nor export.
+      // Clients probe the daemon with internal builds, which can neither run instructions nor export.
       if (!request.internal) record?.(names, 200);
       return { exporterResponse };
     } catch (error) {
@@ -72,7 +72,7 @@ export async function runBuild(
   const cancel = (): void => build.cancel();
   signal.addEventListener('abort', cancel, { once: true });
   try {
-    // Clients probe the daemon with internal builds, which run no steps.
+    // Clients probe the daemon with internal builds, which run no instructions.
     if (modules.terms?.refusal && !request.internal) throw modules.terms.refusal;
     checkSolveRequest(request);
     if (modules.deployer) {
@@ -83,7 +83,7 @@ export async function runBuild(
     const session = await modules.sessions.find(request.session, build.signal);
     session.closed.addEventListener('abort', cancel, { once: true });
     await checkBuildPolicies(request, session, build.signal);
-    // Calls to the gateway wait for the request, so no step of a refused build runs.
+    // Calls to the gateway wait for the request, so no instruction of a refused build runs.
     build.request.resolve(request);
     const response = await controlSolve(build, request, modules);
     remember(build, request, response, undefined, modules);

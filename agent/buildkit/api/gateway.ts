@@ -50,7 +50,7 @@ export function gatewayMethods(builds: Builds, modules: GatewayModules): [string
     StatFile: method('StatFileRequest', 'StatFileResponse', async (request) => ({
       stat: remotes.stat(request),
     })),
-    // The steps have run already.
+    // The instructions have run already.
     Evaluate: method('BuildRef', 'Empty', ({ ref }) => {
       results.find(ref);
       return Promise.resolve({});

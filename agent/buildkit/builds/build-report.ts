@@ -1,30 +1,32 @@
 import type { Written } from '#proto/dockerfile/instructions.ts';
-import type { BuildReport, BuildStep, StepReport } from '../../core/build/report.ts';
+import type { BuildReport, InstructionReport, PlannedInstruction } from '../../core/build/report.ts';
 import type { BuildRecord } from './build-record.ts';
 import type { Vertex } from './vertex.ts';
 
-/** Shows the steps of a build to its client. */
+/** Shows the instructions of a build to its client. */
 export class VertexReport implements BuildReport {
   readonly #build: BuildRecord;
   readonly #platform: string | undefined;
   readonly #vertices = new Map<number, Vertex>();
-  /** The step that failed first, with its vertex. */
-  failure: { readonly error: unknown; readonly step: BuildStep; readonly digest: string } | undefined;
+  /** The instruction that failed first, with its vertex. */
+  failure:
+    | { readonly error: unknown; readonly instruction: PlannedInstruction; readonly digest: string }
+    | undefined;
   /** The instruction that failed first. */
   failed: Written | undefined;
 
-  /** `platform` distinguishes the steps of a build for several platforms. */
+  /** `platform` distinguishes the instructions of a build for several platforms. */
   constructor(build: BuildRecord, platform?: string) {
     this.#build = build;
     this.#platform = platform;
   }
 
-  planned(steps: readonly BuildStep[]): void {
-    for (const step of steps) this.#vertexOf(step).announce();
+  planned(instructions: readonly PlannedInstruction[]): void {
+    for (const instruction of instructions) this.#vertexOf(instruction).announce();
   }
 
-  begin(step: BuildStep): Promise<StepReport> {
-    const vertex = this.#vertexOf(step).begin();
+  begin(instruction: PlannedInstruction): Promise<InstructionReport> {
+    const vertex = this.#vertexOf(instruction).begin();
     const done = Promise.resolve();
     return Promise.resolve({
       cached: () => {
@@ -42,7 +44,7 @@ export class VertexReport implements BuildReport {
         return done;
       },
       failed: (error) => {
-        this.failure ??= { error, step, digest: vertex.digest };
+        this.failure ??= { error, instruction, digest: vertex.digest };
         vertex.end(this.#build.signal.aborted ? new Error('context canceled') : error);
         return done;
       },
@@ -60,22 +62,22 @@ export class VertexReport implements BuildReport {
     return Promise.resolve();
   }
 
-  #vertexOf(step: BuildStep): Vertex {
-    const known = this.#vertices.get(step.id);
+  #vertexOf(instruction: PlannedInstruction): Vertex {
+    const known = this.#vertices.get(instruction.id);
     if (known) return known;
-    const inputs = step.inputs.flatMap((id) => this.#vertices.get(id)?.digest ?? []);
+    const inputs = instruction.inputs.flatMap((id) => this.#vertices.get(id)?.digest ?? []);
     const vertex = this.#build.vertex({
-      name: stepName(step, this.#platform),
+      name: instructionName(instruction, this.#platform),
       inputs,
-      key: `${step.id} ${this.#platform ?? ''}`,
+      key: `${instruction.id} ${this.#platform ?? ''}`,
     });
-    this.#vertices.set(step.id, vertex);
+    this.#vertices.set(instruction.id, vertex);
     return vertex;
   }
 }
 
-/** Returns the name of a step as BuildKit's clients know it: `[linux/arm64 stage-1 2/5] RUN make`. */
-function stepName({ stage, number, total, text }: BuildStep, platform?: string): string {
+/** Returns the name of an instruction as BuildKit's clients know it: `[linux/arm64 stage-1 2/5] RUN make`. */
+function instructionName({ stage, number, total, text }: PlannedInstruction, platform?: string): string {
   const place = [platform, stage, `${number}/${total}`].filter((part) => part !== undefined);
   return `[${place.join(' ')}] ${text}`;
 }

@@ -7,7 +7,7 @@ export type StatusUpdate = BuildInput<'Status'>;
 const BATCH_MAX = 1000;
 /** Time for which updates are collected, so that a short build sends a few messages instead of dozens. */
 const COLLECT_MS = 20;
-/** Limit on the output that is kept and sent for one step, as in BuildKit. */
+/** Limit on the output that is kept and sent for one instruction, as in BuildKit. */
 const LOG_BYTES_MAX = 2 * 1024 * 1024;
 const CLIPPED = '[output clipped, log limit 2MiB reached]\n';
 
@@ -33,7 +33,7 @@ export class StatusLog {
     this.#cancelNotification ??= this.#clock.timer(COLLECT_MS, () => this.#notify());
   }
 
-  /** Adds output of a step. Output beyond the limit of a step is dropped. */
+  /** Adds output of an instruction. Output beyond the limit of an instruction is dropped. */
   print(vertex: string, stream: 1 | 2, text: string, timestamp: BuildInput<'Timestamp'>): void {
     const before = this.#logBytes.get(vertex) ?? 0;
     if (before >= LOG_BYTES_MAX) return;

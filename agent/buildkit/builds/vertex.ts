@@ -23,7 +23,7 @@ export interface VertexOpts {
   readonly key?: string;
 }
 
-/** One line of a client's build display: a step, or work of the daemon such as loading the build context. */
+/** One line of a client's build display: an instruction, or work of the daemon such as loading the build context. */
 export class Vertex {
   readonly digest: string;
   readonly #log: StatusLog;

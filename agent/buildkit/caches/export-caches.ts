@@ -1,14 +1,14 @@
 import { type Digest, sha256Of } from '#proto/image/digest.ts';
 import { parseReference, withDefaultTag } from '#proto/image/reference.ts';
 import { CACHE_CONFIG_TYPE, cacheDocumentOf } from '../../core/build/cache/cache-document.ts';
-import type { StepResults } from '../../core/build/step-results.ts';
+import type { InstructionResults } from '../../core/build/instruction-results.ts';
 import { singleChunk } from '../../core/image/blobs.ts';
 import type { ContentLease } from '../../core/image/content-leases.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import type { Images } from '../../core/image/images.ts';
 import { type Descriptor, MEDIA_TYPES, ociLayerOf } from '../../core/image/oci.ts';
-import type { PortableStep } from '../../core/image/portable-step.ts';
+import type { PortableInstruction } from '../../core/image/portable-instruction.ts';
 import { putLeased } from '../../core/image/write.ts';
 import { pushBlobs } from '../../core/registry/push.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
@@ -30,7 +30,7 @@ interface Place {
 /** The results of a build that `--cache-to` can export. */
 export interface CacheableResult {
   readonly images: readonly StoredImage[];
-  readonly steps: Pick<StepResults, 'images'>;
+  readonly instructions: Pick<InstructionResults, 'images'>;
 }
 
 /** A document with its descriptor. */
@@ -38,14 +38,14 @@ interface Document extends Descriptor {
   readonly bytes: Buffer;
 }
 
-/** A build cache in the form of an image: its config describes the steps. */
+/** A build cache in the form of an image: its config describes the instructions. */
 interface CacheImage {
   readonly layers: readonly Descriptor[];
   readonly config: Document;
   readonly manifest: Document;
 }
 
-/** Writes the steps of a build to the caches of `--cache-to`, except inline caches (see withInlineCache). */
+/** Writes the instructions of a build to the caches of `--cache-to`, except inline caches (see withInlineCache). */
 export async function exportCaches(
   place: Place,
   options: readonly CacheOption[],
@@ -95,10 +95,10 @@ async function exportCache(
 
 async function cacheImageOf(
   { attrs }: CacheOption,
-  { images, steps }: CacheableResult,
+  { images, instructions }: CacheableResult,
   modules: VariantModules,
 ): Promise<CacheImage> {
-  const chosen = stepsFor(steps, attrs['mode'] === 'max' ? 'max' : 'min', images);
+  const chosen = instructionsFor(instructions, attrs['mode'] === 'max' ? 'max' : 'min', images);
   const options = imageOptionsOf(attrs, undefined);
   const written = new Map<Digest, Descriptor>();
   for (const layer of ownLayers(chosen))
@@ -121,17 +121,17 @@ function documentOf(content: object, mediaType: string): Document {
 }
 
 /**
- * Returns a copy of the image whose config contains the cache of its steps: `--cache-to type=inline`. The lease protects
+ * Returns a copy of the image whose config contains the cache of its instructions: `--cache-to type=inline`. The lease protects
  * the copy from garbage collection until it has a name.
  */
 export async function withInlineCache(
   image: StoredImage,
-  steps: CacheableResult['steps'],
+  instructions: CacheableResult['instructions'],
   store: ImageStore,
   lease: ContentLease,
 ): Promise<StoredImage> {
-  const { records } = cacheDocumentOf(await portable(stepsFor(steps, 'min', [image]), store));
-  // Each step's layers are a prefix of the image's layers, so the records' layer indexes also fit the image manifest.
+  const { records } = cacheDocumentOf(await portable(instructionsFor(instructions, 'min', [image]), store));
+  // Each instruction's layers are a prefix of the image's layers, so the records' layer indexes also fit the image manifest.
   const cache = Buffer.from(JSON.stringify(records)).toString('base64');
   const before = JSON.parse((await store.blobs.read(image.id)).toString()) as object;
   const config = documentOf({ ...before, [INLINE_CACHE_KEY]: cache }, MEDIA_TYPES.ociConfig);
@@ -142,13 +142,13 @@ export async function withInlineCache(
   return await store.add({ manifest: await putLeased(store, manifest.bytes, lease), hidden: true });
 }
 
-type Results = Pick<StepResults, 'images'>;
+type Results = Pick<InstructionResults, 'images'>;
 
-/** `max`: all steps of a build. `min`: those whose layers are in one of its images. */
+/** `max`: all instructions of a build. `min`: those whose layers are in one of its images. */
 type CacheMode = 'min' | 'max';
 
-/** Returns the steps of a build that a cache of this mode contains. */
-function stepsFor(
+/** Returns the instructions of a build that a cache of this mode contains. */
+function instructionsFor(
   { images }: Results,
   mode: CacheMode,
   results: readonly StoredImage[],
@@ -157,25 +157,25 @@ function stepsFor(
   return [...images].filter(([, { chain }]) => mode === 'max' || chain.every((id) => layers.has(id)));
 }
 
-/** Returns the layers that steps have made, without those of base images, which builds pull anyway. */
-export function ownLayers(steps: readonly (readonly [string, StoredImage])[]): Descriptor[] {
+/** Returns the layers that instructions have made, without those of base images, which builds pull anyway. */
+export function ownLayers(instructions: readonly (readonly [string, StoredImage])[]): Descriptor[] {
   const layers = new Map<Digest, Descriptor>();
-  for (const [, { config, content }] of steps) {
-    // The history of a step's result has one entry for each layer that a step has made.
+  for (const [, { config, content }] of instructions) {
+    // The history of an instruction's result has one entry for each layer that an instruction has made.
     const own = content.layers.slice(content.layers.length - (config.history?.length ?? 0));
     for (const layer of own) layers.set(layer.digest, ociLayerOf(layer));
   }
   return [...layers.values()];
 }
 
-/** Converts steps to the form that other machines can use. `written` maps layer digests to the exported layers. */
+/** Converts instructions to the form that other machines can use. `written` maps layer digests to the exported layers. */
 async function portable(
-  steps: readonly (readonly [string, StoredImage])[],
+  instructions: readonly (readonly [string, StoredImage])[],
   { blobs }: Pick<ImageStore, 'blobs'>,
   written: ReadonlyMap<Digest, Descriptor> = new Map(),
-): Promise<PortableStep[]> {
+): Promise<PortableInstruction[]> {
   return await Promise.all(
-    steps.map(async ([key, { id, content }]) => ({
+    instructions.map(async ([key, { id, content }]) => ({
       key,
       config: (await blobs.read(id)).toString(),
       layers: content.layers.map((layer) => written.get(layer.digest) ?? ociLayerOf(layer)),

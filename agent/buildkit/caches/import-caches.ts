@@ -5,8 +5,8 @@ import { parseReference, withDefaultTag } from '#proto/image/reference.ts';
 import {
   CACHE_CONFIG_TYPE,
   type CacheDocument,
+  instructionsIn,
   layersOfImage,
-  stepsIn,
 } from '../../core/build/cache/cache-document.ts';
 import { type ImportedCache, ImportedCaches } from '../../core/build/cache/imported-caches.ts';
 import { localImage } from '../../core/build/platform-images.ts';
@@ -95,7 +95,10 @@ async function readCaches(
   });
   const caches = await cachesIn(root.bytes, source, platforms);
   if (project === undefined) return caches;
-  return caches.map(({ steps }) => ({ steps, source: images.proofs.demandedOf(reference, source) }));
+  return caches.map(({ instructions }) => ({
+    instructions,
+    source: images.proofs.demandedOf(reference, source),
+  }));
 }
 
 /**
@@ -125,8 +128,8 @@ async function cacheIn(bytes: Uint8Array, source: ContentSource): Promise<Import
   const { config, layers } = parseManifest(bytes);
   const document = JSON.parse(Buffer.from(await source.document(config.digest, false)).toString()) as object;
   if (config.mediaType !== CACHE_CONFIG_TYPE) return inlineCache(document, layers, source);
-  const steps = stepsIn(document as CacheDocument);
-  return steps ? [{ steps, source }] : [];
+  const instructions = instructionsIn(document as CacheDocument);
+  return instructions ? [{ instructions, source }] : [];
 }
 
 function inlineCache(
@@ -137,6 +140,6 @@ function inlineCache(
   const packed = (config as Record<string, unknown>)[INLINE_CACHE_KEY];
   if (typeof packed !== 'string') throw new ShoalError('NOT_FOUND', 'the image contains no build cache');
   const records = JSON.parse(Buffer.from(packed, 'base64').toString()) as CacheDocument['records'];
-  const steps = stepsIn({ layers: layersOfImage(layers), records });
-  return steps ? [{ steps, source }] : [];
+  const instructions = instructionsIn({ layers: layersOfImage(layers), records });
+  return instructions ? [{ instructions, source }] : [];
 }

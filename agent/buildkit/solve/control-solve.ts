@@ -40,9 +40,9 @@ export async function controlSolve(
       ? await returnedResult(build, modules)
       : await solveDockerfile(build, { frontend, options, inputs, cacheImports: [] }, modules);
   if (request.internal || result === undefined) return {};
-  using steps = result.steps;
+  using instructions = result.instructions;
   const session = await modules.sessions.find(request.session, build.signal);
-  return await exportAll(build, { ...result, steps }, { exporters, caches, session }, modules);
+  return await exportAll(build, { ...result, instructions }, { exporters, caches, session }, modules);
 }
 
 interface Targets {
@@ -67,22 +67,23 @@ async function exportAll(
     const output = { ...exporter, number, session, receiver: terms?.receiver };
     response = { ...response, ...(await exportResult(build, built, output, images, modules)) };
   }
-  const { image, variants, steps } = result;
-  const cacheable = { images: variants.length > 0 ? variants : image ? [image] : [], steps };
+  const { image, variants, instructions } = result;
+  const cacheable = { images: variants.length > 0 ? variants : image ? [image] : [], instructions };
   return { ...response, ...(await exportCaches({ build, session }, caches, cacheable, images)) };
 }
 
 /** Returns the images of a build, with an inline cache if the client asked for one; undefined if it made no image. */
 async function builtImages(
-  { image, variants, steps }: BuildResult,
+  { image, variants, instructions }: BuildResult,
   caches: Targets['caches'],
   { store, lease }: VariantModules,
 ): Promise<BuiltImages | undefined> {
   if (!image) return undefined;
-  const own = new Set(ownLayers([...steps.images]).map(({ digest }) => digest));
+  const own = new Set(ownLayers([...instructions.images]).map(({ digest }) => digest));
   const isOwn = (layer: Digest): boolean => own.has(layer);
   if (!caches.some(({ type }) => type === 'inline')) return { image, variants, isOwn };
-  const withCache = (one: StoredImage): Promise<StoredImage> => withInlineCache(one, steps, store, lease);
+  const withCache = (one: StoredImage): Promise<StoredImage> =>
+    withInlineCache(one, instructions, store, lease);
   if (variants.length === 0) return { image: await withCache(image), variants, isOwn };
   const all = await Promise.all(variants.map(withCache));
   return { image: all[variants.indexOf(image)] ?? image, variants: all, isOwn };

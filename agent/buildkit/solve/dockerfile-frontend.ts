@@ -8,8 +8,8 @@ import { DockerfileError } from '#proto/dockerfile/parser.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
-import { StepFailed } from '../../core/build/output.ts';
-import { StepResults } from '../../core/build/step-results.ts';
+import { InstructionResults } from '../../core/build/instruction-results.ts';
+import { InstructionFailed } from '../../core/build/output.ts';
 import { selectTarget, targetPlatform } from '../../core/build/target.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import { findName } from '../../core/image/lookup.ts';
@@ -40,7 +40,7 @@ const NO_RESULT: BuildResult = {
   id: '',
   image: undefined,
   variants: [],
-  steps: { images: new Map(), [Symbol.dispose]: () => undefined },
+  instructions: { images: new Map(), [Symbol.dispose]: () => undefined },
 };
 
 export interface FrontendRequest {
@@ -56,7 +56,7 @@ export interface FrontendModules extends BuildkitModules {
   readonly trees: Pick<ContextTrees, 'take'>;
 }
 
-/** Builds the client's Dockerfile. The steps run at once, whereas BuildKit defers them; clients see no difference. */
+/** Builds the client's Dockerfile. The instructions run at once, whereas BuildKit defers them; clients see no difference. */
 export async function solveDockerfile(
   build: BuildRecord,
   { frontend, options, inputs, cacheImports }: FrontendRequest,
@@ -104,14 +104,14 @@ export async function solveDockerfile(
     imports,
     images,
   );
-  const steps = new StepResults(modules.cache);
+  const instructions = new InstructionResults(modules.cache);
   try {
-    const plan = { text: file.text, options: { ...plain, auths }, sources, signal, results: steps };
+    const plan = { text: file.text, options: { ...plain, auths }, sources, signal, results: instructions };
     const solved = await solvePlatforms(build, { ...plan, ...(imported && { imported }) }, modules);
     signal.throwIfAborted();
-    return results.add(build.ref, solved, steps);
+    return results.add(build.ref, solved, instructions);
   } catch (error) {
-    steps[Symbol.dispose]();
+    instructions[Symbol.dispose]();
     signal.throwIfAborted();
     if (!(error instanceof SolveFailure)) throw describe(error, file, {});
     throw describe(error.cause, file, error.report);
@@ -130,7 +130,7 @@ function checkedProject(
   return projectOfBuild(deployer, outputs);
 }
 
-/** Adds the line, the step and the exit code to the failure of a build. */
+/** Adds the line, the instruction and the exit code to the failure of a build. */
 function describe(
   error: unknown,
   file: SourceFile,
@@ -139,14 +139,14 @@ function describe(
   if (error instanceof GrpcError || codeOf(error) === 'CANCELLED') return sourceError(error, file, {});
   const { cause } = error as Error;
   const { line, endLine } = cause instanceof DockerfileError ? cause : (failed ?? {});
-  const exitCode = error instanceof StepFailed ? error.exitCode : undefined;
+  const exitCode = error instanceof InstructionFailed ? error.exitCode : undefined;
   return sourceError(error, file, { line, endLine, vertex: failure?.digest, exitCode });
 }
 
 /** Privileges that clients may ask for without a setting of the daemon, as in dockerd. */
 const DEFAULT_ENTITLEMENTS: readonly string[] = ['network.host'];
 
-/** Returns the privileges of a build's steps. FORBIDDEN if the daemon does not grant one that the client wants. */
+/** Returns the privileges of a build's instructions. FORBIDDEN if the daemon does not grant one that the client wants. */
 function privilegesOf(
   wanted: readonly string[],
   granted: readonly string[] = DEFAULT_ENTITLEMENTS,

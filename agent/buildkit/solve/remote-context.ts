@@ -17,7 +17,7 @@ import { SessionSources, type SourceOpts } from './session-sources.ts';
 /** A build context that is not a folder of the client. Disposal deletes it. */
 export interface RemoteContext extends Disposable {
   readonly path: string;
-  /** The folder that steps read: `path`, or the folder in it that the option `contextsubdir` names. */
+  /** The folder that instructions read: `path`, or the folder in it that the option `contextsubdir` names. */
   readonly files: string;
 }
 

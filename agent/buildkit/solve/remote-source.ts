@@ -7,7 +7,7 @@ import { type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.
 import { withInvalidArgument } from '../../core/build/build.ts';
 import { type CheckoutModules, checkOut } from '../../core/build/git/checkout.ts';
 import { type GitSource, gitSourceOf, parseGitUrl } from '../../core/build/git/git-url.ts';
-import { downloadFile } from '../../core/build/steps/download.ts';
+import { downloadFile } from '../../core/build/instructions/download.ts';
 import type { Images } from '../../core/image/images.ts';
 import type { ProgressSink } from '../../core/image/progress.ts';
 import { pathInRoot } from '../../core/linux/files/root-path.ts';
@@ -56,8 +56,8 @@ function fileNameIn({ pathname }: URL): string {
  * copy actions that unpack the download or select a folder. Undefined for other definitions.
  */
 export function remoteSourceIn({ def }: BuildMessages['Definition']): RemoteSource | undefined {
-  const [first, ...steps] = def.map((bytes) => buildkitCodec.decode('Op', bytes)).slice(0, -1);
-  const copies = steps.map(({ file }) => (file?.actions.length === 1 ? file.actions[0]?.copy : undefined));
+  const [first, ...ops] = def.map((bytes) => buildkitCodec.decode('Op', bytes)).slice(0, -1);
+  const copies = ops.map(({ file }) => (file?.actions.length === 1 ? file.actions[0]?.copy : undefined));
   const source = first?.source && (repositoryIn(first.source) ?? downloadIn(first.source));
   if (!source) return undefined;
   return copies.reduce<RemoteSource | undefined>(

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { sha256Of } from '#proto/image/digest.ts';
 import { type BuildInput, type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
-import type { StepResults } from '../../core/build/step-results.ts';
+import type { InstructionResults } from '../../core/build/instruction-results.ts';
 import type { ContentLease } from '../../core/image/content-leases.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
@@ -14,15 +14,15 @@ export interface BuildResult {
   readonly image: StoredImage | undefined;
   /** One image for each platform, if the client named several. */
   readonly variants: readonly StoredImage[];
-  /** The results of its steps, until the build has written its caches. */
-  readonly steps: Pick<StepResults, 'images' | typeof Symbol.dispose>;
+  /** The results of its instructions, until the build has written its caches. */
+  readonly instructions: Pick<InstructionResults, 'images' | typeof Symbol.dispose>;
   /** Set if the client asked about the Dockerfile instead of building it. Such a result has no id. */
   readonly answer?: Answer;
 }
 
 interface KeptResult extends BuildResult {
   readonly ref: string;
-  readonly steps: StepResults;
+  readonly instructions: InstructionResults;
   readonly lease: ContentLease;
 }
 
@@ -41,11 +41,15 @@ export class BuildResultsById {
   }
 
   /** `ref` is the build that the result belongs to. */
-  add(ref: string, solved: Pick<BuildResult, 'image' | 'variants'>, steps: StepResults): BuildResult {
+  add(
+    ref: string,
+    solved: Pick<BuildResult, 'image' | 'variants'>,
+    instructions: InstructionResults,
+  ): BuildResult {
     const id = randomUUID();
     const images = [...(solved.image ? [solved.image] : []), ...solved.variants];
     const lease = this.#store.lease(...images.flatMap((image) => [image.id, ...image.chain]));
-    const result = { ...solved, id, ref, steps, lease };
+    const result = { ...solved, id, ref, instructions, lease };
     this.#results.set(id, result);
     return result;
   }
@@ -67,7 +71,7 @@ export class BuildResultsById {
     for (const [id, result] of this.#results) {
       if (result.ref !== ref) continue;
       result.lease[Symbol.dispose]();
-      result.steps[Symbol.dispose]();
+      result.instructions[Symbol.dispose]();
       this.#results.delete(id);
     }
   }
@@ -84,7 +88,7 @@ export function resultReferenceOf({ id }: BuildResult): BuildInput<'Ref'> {
   return { id, def: { def: [source, last], metadata: { [digest]: {}, [sha256Of(last)]: {} } } };
 }
 
-/** Returns the only source of a definition; undefined if it has build steps of other kinds. */
+/** Returns the only source of a definition; undefined if it has build instructions of other kinds. */
 function sourceOf({ def }: BuildMessages['Definition']): BuildMessages['SourceOp'] | undefined {
   const [first, ...rest] = def.map((bytes) => buildkitCodec.decode('Op', bytes));
   return rest.length <= 1 ? (first?.source ?? undefined) : undefined;

@@ -25,7 +25,7 @@ function detail(type: string, value: unknown): ErrorDetail {
 
 /**
  * Converts a build failure to a gRPC error with the details that clients need to show the Dockerfile line and the
- * step's output.
+ * instruction's output.
  */
 export function sourceError(
   error: unknown,

@@ -10,13 +10,13 @@ export interface NamedImage {
 }
 
 /**
- * What a build gets from its client. Each function is called when a step needs it for the first time; the results are
+ * What a build gets from its client. Each function is called when an instruction needs it for the first time; the results are
  * kept until the build ends.
  */
 export interface BuildSources {
   /**
    * Returns a folder with the files of the build context, without those that `.dockerignore` excludes. `paths` are the
-   * patterns that steps copy; undefined for all files.
+   * patterns that instructions copy; undefined for all files.
    */
   context(paths: readonly string[] | undefined): Promise<string>;
   /** Returns the context that `--build-context NAME=…` defines; undefined if there is none. */

@@ -8,7 +8,7 @@ import type { BuildStyle } from '#proto/dockerfile/style.ts';
 import type { Platform } from '#proto/image/platform.ts';
 import type { Reference } from '#proto/image/reference.ts';
 import type { HostConfig } from '../containers/container-types.ts';
-import type { StepRunner } from '../containers/steps/step-runner.ts';
+import type { InstructionRunner } from '../containers/instructions/instruction-runner.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { Images } from '../image/images.ts';
@@ -18,8 +18,8 @@ import type { CacheFolders } from './cache/folders.ts';
 import type { ImportedCaches } from './cache/imported-caches.ts';
 import type { CacheSources } from './cache-sources.ts';
 import type { BuildFolders } from './folders.ts';
+import type { InstructionResults } from './instruction-results.ts';
 import type { BuildReport } from './report.ts';
-import type { StepResults } from './step-results.ts';
 
 /** The options of a `docker build`. */
 export interface BuildOptions {
@@ -32,7 +32,7 @@ export interface BuildOptions {
   /** `--no-cache`: true for all stages, or the names of some. */
   readonly noCache: boolean | readonly string[];
   /**
-   * `--cache-from`: names of images whose build steps may be reused. If any are named, steps of other local builds are
+   * `--cache-from`: names of images whose build instructions may be reused. If any are named, instructions of other local builds are
    * not reused.
    */
   readonly cacheFrom: readonly string[];
@@ -40,24 +40,24 @@ export interface BuildOptions {
   readonly pull: boolean;
   /**
    * `remove` and `forceRemove` decide when the output reports intermediate containers as removed: after successful
-   * steps, or after all steps.
+   * instructions, or after all instructions.
    */
   readonly remove: boolean;
   readonly forceRemove: boolean;
-  /** Network of RUN steps: `default`, `host`, `none` or a network name. */
+  /** Network of RUN instructions: `default`, `host`, `none` or a network name. */
   readonly network: string;
-  /** Resource limits and similar settings of the containers for RUN steps. */
+  /** Resource limits and similar settings of the containers for RUN instructions. */
   readonly host: Partial<HostConfig>;
   readonly platform?: string;
-  /** Whether steps may run with all privileges (`RUN --security=insecure`). */
+  /** Whether instructions may run with all privileges (`RUN --security=insecure`). */
   readonly allowInsecure?: boolean;
-  /** Whether steps may use the network of this machine (`RUN --network=host`). */
+  /** Whether instructions may use the network of this machine (`RUN --network=host`). */
   readonly allowHostNetwork?: boolean;
-  /** Hostname of the containers for RUN steps; default: part of their id. */
+  /** Hostname of the containers for RUN instructions; default: part of their id. */
   readonly hostname?: string;
   /** Separates the folders of cache mounts from those of other builds. */
   readonly cacheNamespace?: string;
-  /** Limits the build to the images, cached steps and cache mounts of this project. Only with BuildKit. */
+  /** Limits the build to the images, cached instructions and cache mounts of this project. Only with BuildKit. */
   readonly project?: string;
   /** Registry credentials by server address, with the keys that `docker login` uses. */
   readonly auths: Readonly<Record<string, RegistryAuth>>;
@@ -65,7 +65,7 @@ export interface BuildOptions {
 
 export interface BuilderModules {
   readonly images: Images;
-  readonly runner: StepRunner;
+  readonly runner: InstructionRunner;
   readonly caches: CacheFolders;
   readonly cache: BuildCache;
   readonly clock: Clock;
@@ -74,7 +74,7 @@ export interface BuilderModules {
   readonly hasEmulatorFor?: (architecture: string) => boolean;
 }
 
-/** The state that all steps of one build share. */
+/** The state that all instructions of one build share. */
 export interface Build {
   readonly style: BuildStyle;
   readonly options: BuildOptions;
@@ -84,14 +84,14 @@ export interface Build {
   readonly folders: BuildFolders;
   readonly sources: BuildSources;
   readonly dockerfile: Dockerfile;
-  /** The paths of the build context that steps use; undefined if they are not known before the steps run. */
+  /** The paths of the build context that instructions use; undefined if they are not known before the instructions run. */
   readonly contextPaths: readonly string[] | undefined;
   readonly args: BuildArgs;
   readonly stages: Stages;
   readonly cacheSources: CacheSources;
   readonly report: BuildReport;
   readonly signal: AbortSignal;
-  readonly results: StepResults;
+  readonly results: InstructionResults;
   /** Caches from other machines. */
   readonly imported?: ImportedCaches | undefined;
 }

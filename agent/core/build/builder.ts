@@ -11,11 +11,11 @@ import type { ImportedCaches } from './cache/imported-caches.ts';
 import { CacheSources } from './cache-sources.ts';
 import { prepareContext } from './context.ts';
 import { BuildFolders } from './folders.ts';
+import { InstructionResults } from './instruction-results.ts';
 import type { BuildOutput } from './output.ts';
 import { localImage, withPlatform } from './platform-images.ts';
-import type { BuildReport, BuildStep, StepReport } from './report.ts';
+import type { BuildReport, InstructionReport, PlannedInstruction } from './report.ts';
 import { runStages } from './run-stages.ts';
-import { StepResults } from './step-results.ts';
 import { selectTarget, targetPlatform } from './target.ts';
 
 export { remoteContext } from './remote-context.ts';
@@ -28,8 +28,8 @@ export interface BuildRequest {
   readonly sources: BuildSources;
   readonly report: BuildReport;
   readonly signal: AbortSignal;
-  /** Collects the results of the steps, and protects them from garbage collection until it is disposed. */
-  readonly results: StepResults;
+  /** Collects the results of the instructions, and protects them from garbage collection until it is disposed. */
+  readonly results: InstructionResults;
   /** Caches that the client named. */
   readonly imported?: ImportedCaches;
 }
@@ -54,7 +54,7 @@ export async function solve(
 
 /**
  * Builds and tags an image as Docker's classic builder does. `context` is a tar archive, optionally compressed. Throws
- * ShoalErrors with Docker's messages. After a failure, only the images of the successful steps remain, as build cache.
+ * ShoalErrors with Docker's messages. After a failure, only the images of the successful instructions remain, as build cache.
  */
 export async function build(
   context: AsyncIterable<Uint8Array>,
@@ -66,7 +66,7 @@ export async function build(
   const { store } = modules.images;
   using folders = new BuildFolders(store, randomId(modules.random).slice(0, 12));
   const dockerfile = await prepareContext(context, options, folders.context, store, signal);
-  using results = new StepResults(modules.cache);
+  using results = new InstructionResults(modules.cache);
   const report = new ClassicReport(output);
   const sources: BuildSources = { ...NO_SOURCES, context: () => Promise.resolve(folders.context) };
   const request = { options, sources, report, signal, results, dockerfile, folders };
@@ -144,20 +144,20 @@ class ClassicReport implements BuildReport {
     this.#output = output;
   }
 
-  planned(steps: readonly BuildStep[]): void {
-    this.#total = steps.length;
+  planned(instructions: readonly PlannedInstruction[]): void {
+    this.#total = instructions.length;
   }
 
-  async begin(step: BuildStep): Promise<StepReport> {
+  async begin(instruction: PlannedInstruction): Promise<InstructionReport> {
     const output = this.#output;
     this.#current += 1;
-    await output.text(`Step ${this.#current}/${this.#total} : ${step.text}\n`);
+    await output.text(`Step ${this.#current}/${this.#total} : ${instruction.text}\n`);
     return {
       cached: () => output.text(' ---> Using cache\n'),
       output: (stream, text) => (stream === 'stdout' ? output.text(text) : output.errorText(text)),
       note: (text) => output.text(text),
       progress: output.progress,
-      completed: (image) => this.#completed(step, image),
+      completed: (image) => this.#completed(instruction, image),
       failed: () => Promise.resolve(),
     };
   }
@@ -166,7 +166,7 @@ class ClassicReport implements BuildReport {
     return this.#output.errorText(`${text}\n`);
   }
 
-  async #completed({ number, total }: BuildStep, image: StoredImage | undefined): Promise<void> {
+  async #completed({ number, total }: PlannedInstruction, image: StoredImage | undefined): Promise<void> {
     await this.#output.text(` ---> ${shortId(image?.id ?? '')}\n`);
     if (number === total && image) await this.#output.built(image.id);
   }

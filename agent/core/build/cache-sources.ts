@@ -2,18 +2,18 @@ import type { ImageTable, StoredImage } from '../image/image-table.ts';
 import type { HistoryEntry } from '../image/oci.ts';
 import type { NewLayer } from '../image/write.ts';
 
-/** A build step found in the history of a `--cache-from` image. */
-export interface CachedStep {
+/** A build instruction found in the history of a `--cache-from` image. */
+export interface CachedInstruction {
   readonly image: StoredImage;
   readonly history: HistoryEntry;
   readonly layer: NewLayer | undefined;
-  /** True if the step is the image's last one. The image itself is then the result of the step. */
+  /** True if the instruction is the image's last one. The image itself is then the result of the instruction. */
   readonly isLast: boolean;
 }
 
 /**
- * Finds build steps in the images named by `--cache-from`, which may have been built elsewhere. A step matches if its
- * command and all earlier steps are equal. The history contains the content hash of COPY and ADD steps.
+ * Finds build instructions in the images named by `--cache-from`, which may have been built elsewhere. An instruction matches if its
+ * command and all earlier instructions are equal. The history contains the content hash of COPY and ADD instructions.
  */
 export class CacheSources {
   readonly #table: ImageTable;
@@ -22,7 +22,7 @@ export class CacheSources {
 
   /**
    * `images`: undefined without `--cache-from`. An empty list means that images were named but none exists; then no
-   * cached step is used.
+   * cached instruction is used.
    */
   constructor(table: ImageTable, images: readonly StoredImage[] | undefined) {
     this.#table = table;
@@ -31,7 +31,7 @@ export class CacheSources {
   }
 
   /**
-   * Returns whether a cached local step may be reused: always without `--cache-from`, otherwise only if a named image
+   * Returns whether a cached local instruction may be reused: always without `--cache-from`, otherwise only if a named image
    * was built on it.
    */
   allows(image: StoredImage): boolean {
@@ -48,12 +48,12 @@ export class CacheSources {
   }
 
   /**
-   * Searches the images for the step that follows `base` and has this command. After the first match, only the matching
+   * Searches the images for the instruction that follows `base` and has this command. After the first match, only the matching
    * image is searched.
    */
-  step(base: StoredImage | undefined, command: string): CachedStep | undefined {
+  instruction(base: StoredImage | undefined, command: string): CachedInstruction | undefined {
     for (const image of this.#images) {
-      const found = findStepInHistory(image, base, command);
+      const found = findInstructionInHistory(image, base, command);
       if (!found) continue;
       this.#images = [image];
       return found;
@@ -62,11 +62,11 @@ export class CacheSources {
   }
 }
 
-function findStepInHistory(
+function findInstructionInHistory(
   image: StoredImage,
   base: StoredImage | undefined,
   command: string,
-): CachedStep | undefined {
+): CachedInstruction | undefined {
   const [done, wanted] = [image.config.history ?? [], base?.config.history ?? []];
   const history = done[wanted.length];
   if (history?.created_by !== command || !beginsWith(done, wanted)) return undefined;

@@ -4,8 +4,8 @@ import { parseInstruction } from '#proto/dockerfile/instruction-parser.ts';
 import type { ExpandedInstruction, Instruction } from '#proto/dockerfile/instructions.ts';
 import { parseDockerfile } from '#proto/dockerfile/parser.ts';
 import type { RunConfig } from '../image/run-config.ts';
-import { applyMetadata, type MetadataInstruction, type StageConfig } from './steps/metadata.ts';
-import { workdirIn } from './steps/workdir.ts';
+import { applyMetadata, type MetadataInstruction, type StageConfig } from './instructions/metadata.ts';
+import { workdirIn } from './instructions/workdir.ts';
 
 const ALLOWED: readonly Instruction['kind'][] = [
   'cmd',

@@ -1,6 +1,6 @@
 import type { HostConfig } from '../containers/container-types.ts';
 
-/* Settings of the containers that run the steps of a build, as clients of both build APIs give them. */
+/* Settings of the containers that run the instructions of a build, as clients of both build APIs give them. */
 
 const NUMBERS = {
   memory: 'Memory',

@@ -8,7 +8,7 @@ import { copyAttributes } from '../image/tree/attributes.ts';
 import { unmountIfMounted } from '../linux/files/mounts.ts';
 import { mountOverlay, mountVolatileOverlay } from '../linux/files/overlay.ts';
 
-/** The folders of a writable overlay mount for one build step. */
+/** The folders of a writable overlay mount for one build instruction. */
 export interface WritableOverlay {
   readonly lowers: readonly string[];
   readonly upper: string;
@@ -59,7 +59,7 @@ export class BuildFolders implements Disposable {
   }
 
   /**
-   * Creates the folders for the changes of a step. They are on the same file system as the layers, so that `upper` can
+   * Creates the folders for the changes of an instruction. They are on the same file system as the layers, so that `upper` can
    * become a layer without copying.
    */
   async writable(image: StoredImage | undefined): Promise<WritableOverlay> {

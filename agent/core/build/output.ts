@@ -14,12 +14,12 @@ export interface BuildOutput {
 }
 
 /** A command of a RUN instruction ended with a non-zero exit code. */
-export class StepFailed extends ShoalError {
+export class InstructionFailed extends ShoalError {
   readonly exitCode: number;
 
   constructor(message: string, exitCode: number) {
     super('INTERNAL' satisfies FailureCode, message);
-    this.name = 'StepFailed';
+    this.name = 'InstructionFailed';
     this.exitCode = exitCode;
   }
 }

@@ -4,7 +4,7 @@ import {
   areFilesNeededAfter,
   contextPaths,
   dependenciesOf,
-  FILE_STEPS,
+  FILE_INSTRUCTIONS,
   neededStages,
 } from '#proto/dockerfile/needed.ts';
 import type { Environment } from '#proto/dockerfile/shell-words.ts';
@@ -14,11 +14,11 @@ import type { StoredImage } from '../image/image-table.ts';
 import type { Build } from './build.ts';
 import { type BuiltStage, Stages } from './build.ts';
 import { environmentOf } from './changes.ts';
-import type { BuildStep } from './report.ts';
-import { type StepReport, UNSEEN_STEP } from './report.ts';
+import { baseOf, copyBaseFolder } from './instructions/from.ts';
+import { performInstruction, runTriggers } from './instructions/perform.ts';
+import type { PlannedInstruction } from './report.ts';
+import { type InstructionReport, UNSEEN_INSTRUCTION } from './report.ts';
 import { StageBuild } from './stage-build.ts';
-import { baseOf, copyBaseFolder } from './steps/from-step.ts';
-import { instructionStep, runTriggers } from './steps/steps.ts';
 
 /** Runs the stages of a Dockerfile whose last stage is the target, and returns the image of that stage. */
 export async function runStages(
@@ -28,9 +28,9 @@ export async function runStages(
   // BuildKit's clients already get these warnings from the build checks.
   if (style === 'classic') for (const warning of dockerfile.warnings) await report.warning(warning);
   const indexes = style === 'classic' ? [...dockerfile.stages.keys()] : neededStages(dockerfile, args.meta());
-  const plan = planSteps(dockerfile, indexes, style, args.meta());
+  const plan = planInstructions(dockerfile, indexes, style, args.meta());
   report.planned([...plan.values()]);
-  for (const written of dockerfile.metaArgs) await beginStep(given, plan, written);
+  for (const written of dockerfile.metaArgs) await beginInstruction(given, plan, written);
   const failure = new AbortController();
   const build: Build = {
     ...given,
@@ -41,13 +41,13 @@ export async function runStages(
   return style === 'classic' ? await runInOrder(build, indexes) : await runTogether(build, indexes, failure);
 }
 
-function beginStep(
+function beginInstruction(
   { report }: Pick<Build, 'report'>,
-  plan: StepPlan,
+  plan: InstructionPlan,
   written: Instruction | Stage,
-): Promise<StepReport> {
-  const step = plan.get(written);
-  return step === undefined ? Promise.resolve(UNSEEN_STEP) : report.begin(step);
+): Promise<InstructionReport> {
+  const planned = plan.get(written);
+  return planned === undefined ? Promise.resolve(UNSEEN_INSTRUCTION) : report.begin(planned);
 }
 
 async function runInOrder({ stages }: Build, indexes: readonly number[]): Promise<StoredImage | undefined> {
@@ -69,7 +69,7 @@ async function runTogether(
   return (await results.at(-1))?.image;
 }
 
-async function runStage(build: Build, index: number, plan: StepPlan): Promise<BuiltStage> {
+async function runStage(build: Build, index: number, plan: InstructionPlan): Promise<BuiltStage> {
   const written = build.dockerfile.stages[index] as Stage;
   const { name } = written;
   if (build.style === 'classic' && name !== undefined && build.stages.byName(name, index) !== undefined)
@@ -78,8 +78,8 @@ async function runStage(build: Build, index: number, plan: StepPlan): Promise<Bu
   for (const [at, instruction] of written.instructions.entries()) {
     await checkCancelled(build, stage.report);
     stage.areFilesNeeded = areFilesNeededAfter(build.dockerfile, index, at);
-    stage.report = await beginStep(build, plan, instruction);
-    await located(build, instruction, () => withReport(stage, () => instructionStep(stage, instruction)));
+    stage.report = await beginInstruction(build, plan, instruction);
+    await located(build, instruction, () => withReport(stage, () => performInstruction(stage, instruction)));
   }
   return { image: await stage.finish(), args: stage.args };
 }
@@ -93,8 +93,8 @@ async function located<T>({ report }: Build, written: Written, work: () => Promi
   }
 }
 
-async function startStage(build: Build, index: number, plan: StepPlan): Promise<StageBuild> {
-  const report = await beginStep(build, plan, build.dockerfile.stages[index] as Stage);
+async function startStage(build: Build, index: number, plan: InstructionPlan): Promise<StageBuild> {
+  const report = await beginInstruction(build, plan, build.dockerfile.stages[index] as Stage);
   try {
     const base = await baseOf(build, index, report.progress);
     const stage = new StageBuild(build, index, base.image);
@@ -124,53 +124,58 @@ async function withReport(stage: StageBuild, work: () => Promise<void>): Promise
   }
 }
 
-async function checkCancelled({ signal, style }: Build, report: StepReport): Promise<void> {
+async function checkCancelled({ signal, style }: Build, report: InstructionReport): Promise<void> {
   if (!signal.aborted) return;
   if (style === 'buildkit') throw signal.reason;
   await report.note('Build cancelled\n');
   throw new ShoalError('CANCELLED', 'Build cancelled');
 }
 
-/** The announced steps by the instruction or stage that they run. */
-export type StepPlan = ReadonlyMap<Instruction | Stage, BuildStep>;
+/** What a build announces for each written instruction or stage. */
+export type InstructionPlan = ReadonlyMap<Instruction | Stage, PlannedInstruction>;
 
-/** Returns the steps that a build reports, in order: for the classic builder every instruction. Pure. */
-export function planSteps(
+/** Returns the instructions that a build reports, in order: for the classic builder all of them. Pure. */
+export function planInstructions(
   dockerfile: Dockerfile,
   stages: readonly number[],
   style: BuildStyle,
   metaArgs: Environment,
-): StepPlan {
-  const plan = new Map<Instruction | Stage, BuildStep>();
+): InstructionPlan {
+  const plan = new Map<Instruction | Stage, PlannedInstruction>();
   if (style === 'classic')
     for (const written of dockerfile.metaArgs)
       plan.set(
         written,
-        stepOf(written, { id: plan.size, stage: undefined, number: 1, total: 1, inputs: [] }),
+        plannedOf(written, { id: plan.size, stage: undefined, number: 1, total: 1, inputs: [] }),
       );
-  const lastSteps = new Map<number, number>();
+  const lastInstructions = new Map<number, number>();
   for (const index of stages) {
     const stage = dockerfile.stages[index] as Stage;
-    // BuildKit's clients show only FROM and the instructions that change files as steps.
-    const shown = stage.instructions.filter(({ kind }) => style === 'classic' || FILE_STEPS.includes(kind));
+    // BuildKit's clients show only FROM and the instructions that change files.
+    const shown = stage.instructions.filter(
+      ({ kind }) => style === 'classic' || FILE_INSTRUCTIONS.includes(kind),
+    );
     const all = [stage, ...shown];
     const expand = (text: string): string => expandWord(text, metaArgs, { escape: dockerfile.escape });
     const others = dependenciesOf(dockerfile.stages, index, expand).flatMap(
-      (other) => lastSteps.get(other) ?? [],
+      (other) => lastInstructions.get(other) ?? [],
     );
     const name = stage.name ?? (stages.length > 1 ? `stage-${index}` : undefined);
     for (const [at, written] of all.entries()) {
       const inputs = at === 0 ? others : [plan.size - 1];
       plan.set(
         written,
-        stepOf(written, { id: plan.size, stage: name, number: at + 1, total: all.length, inputs }),
+        plannedOf(written, { id: plan.size, stage: name, number: at + 1, total: all.length, inputs }),
       );
     }
-    lastSteps.set(index, plan.size - 1);
+    lastInstructions.set(index, plan.size - 1);
   }
   return plan;
 }
 
-function stepOf({ text, line }: Instruction | Stage, place: Omit<BuildStep, 'text' | 'line'>): BuildStep {
+function plannedOf(
+  { text, line }: Instruction | Stage,
+  place: Omit<PlannedInstruction, 'text' | 'line'>,
+): PlannedInstruction {
   return { text, ...(line !== undefined && { line }), ...place };
 }

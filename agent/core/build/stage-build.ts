@@ -4,13 +4,13 @@ import type { StoredImage } from '../image/image-table.ts';
 import type { RunConfig } from '../image/run-config.ts';
 import { withoutEmptyFields, writeLayer } from '../image/write.ts';
 import type { Build } from './build.ts';
-import { BuildkitSteps } from './cache/buildkit-steps.ts';
-import { ClassicSteps } from './cache/classic-steps.ts';
-import type { LayerStep, ResolvedStep, StageSteps } from './cache/stage-steps.ts';
+import { BuildkitInstructions } from './cache/buildkit-instructions.ts';
+import { ClassicInstructions } from './cache/classic-instructions.ts';
+import type { LayerInstruction, ResolvedInstruction, StageInstructions } from './cache/stage-instructions.ts';
 import { environmentOf } from './changes.ts';
-import type { ExecuteStep } from './execute/step-tools.ts';
-import { type StepReport, UNSEEN_STEP } from './report.ts';
-import { type StageConfig, shellOf, withEnv } from './steps/metadata.ts';
+import type { ExecuteInstruction } from './execute/instruction-tools.ts';
+import { type StageConfig, shellOf, withEnv } from './instructions/metadata.ts';
+import { type InstructionReport, UNSEEN_INSTRUCTION } from './report.ts';
 
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
@@ -23,18 +23,22 @@ export class StageBuild {
   /** False if `--no-cache` applies to the stage. */
   readonly usesCache: boolean;
   config: StageConfig;
-  /** Receives what happens during the current step. */
-  report: StepReport = UNSEEN_STEP;
-  /** Whether a later step of the build reads the files that the current one leaves. */
+  /** Receives what happens during the current instruction. */
+  report: InstructionReport = UNSEEN_INSTRUCTION;
+  /** Whether a later instruction of the build reads the files that the current one leaves. */
   areFilesNeeded = true;
-  readonly #steps: StageSteps;
+  readonly #instructions: StageInstructions;
 
   constructor(it: Build, index: number, base: StoredImage | undefined) {
     this.build = it;
     this.index = index;
     this.args = new StageArgs(it.args);
     this.usesCache = !isWithoutCache(it, index);
-    this.#steps = new (it.style === 'classic' ? ClassicSteps : BuildkitSteps)(it, base, this.usesCache);
+    this.#instructions = new (it.style === 'classic' ? ClassicInstructions : BuildkitInstructions)(
+      it,
+      base,
+      this.usesCache,
+    );
     const initial = it.style === 'buildkit' && base === undefined ? { WorkingDir: '/' } : {};
     const run = withoutEmptyFields(base?.config.config ?? initial);
     const env = run.Env ?? [];
@@ -48,7 +52,7 @@ export class StageBuild {
 
   /** An image with the stage's files so far. Its configuration may not be the stage's. */
   get image(): StoredImage | undefined {
-    return this.#steps.image;
+    return this.#instructions.image;
   }
 
   get run(): RunConfig {
@@ -64,38 +68,38 @@ export class StageBuild {
     return this.args.environment(environmentOf(this.run));
   }
 
-  /** Returns the command of a step that runs nothing: `/bin/sh -c #(nop) …` as in Docker's classic builder. */
+  /** Returns the command of an instruction that runs nothing: `/bin/sh -c #(nop) …` as in Docker's classic builder. */
   metadataCommand(...words: readonly string[]): string[] {
     return [...shellOf(this.run), ...words];
   }
 
   /**
-   * Completes a step that only changed the configuration. `comment` is its text in the image history, such as `ENV A=1`.
+   * Completes an instruction that only changed the configuration. `comment` is its text in the image history, such as `ENV A=1`.
    */
   async commitMetadata(comment: string): Promise<void> {
-    await this.#steps.addMetadata(comment, this);
+    await this.#instructions.addMetadata(comment, this);
   }
 
-  /** Completes a step that changes files: with its result from the cache, or else by `execute`. */
+  /** Completes an instruction that changes files: with its result from the cache, or else by `execute`. */
   async commitFiles<Input extends object>(
-    step: ResolvedStep<Input>,
-    execute: ExecuteStep<Input>,
+    resolved: ResolvedInstruction<Input>,
+    execute: ExecuteInstruction<Input>,
   ): Promise<void> {
     const { modules, folders, sources: client, signal, style } = this.build;
     const { image: base, report, areFilesNeeded } = this;
     const tools = { base, modules, folders, client, report, signal, areFilesNeeded };
-    const makeLayer: LayerStep['execute'] = async (containerId, lease) => {
-      const changed = await execute(step.input, { ...tools, containerId });
-      // BuildKit's images have a layer even for a step without changes.
+    const makeLayer: LayerInstruction['execute'] = async (containerId, lease) => {
+      const changed = await execute(resolved.input, { ...tools, containerId });
+      // BuildKit's images have a layer even for an instruction without changes.
       const tree = { ...changed, adopt: true, keepEmpty: style === 'buildkit' };
       return await writeLayer(modules.images.store, base, tree, lease, signal);
     };
-    await this.#steps.addFiles({ ...step, execute: makeLayer }, this);
+    await this.#instructions.addFiles({ ...resolved, execute: makeLayer }, this);
   }
 
   /** Returns the image of the stage, with its configuration and history. */
   async finish(): Promise<StoredImage | undefined> {
-    return await this.#steps.finish(this.config);
+    return await this.#instructions.finish(this.config);
   }
 }
 

@@ -20,7 +20,7 @@ export interface Target {
   readonly args: BuildArgs;
 }
 
-/** Prepares a Dockerfile for one build. INVALID_ARGUMENT for errors that show before any step runs. Pure. */
+/** Prepares a Dockerfile for one build. INVALID_ARGUMENT for errors that show before any instruction runs. Pure. */
 export function selectTarget(written: Dockerfile, opts: TargetOpts): Target {
   const { style, platform, hasContext = () => false } = opts;
   if (style === 'buildkit' && written.stages.length === 0)

@@ -11,7 +11,10 @@ import type { ContainerSpec } from './record.ts';
 export function reachRequestOf(spec: ContainerSpec): Pick<SandboxRequest, 'reach' | 'buildProject'> {
   const { id, reach, extras, config, buildStep, helper } = spec;
   if (buildStep !== undefined)
-    return { reach: reachOfStep(id, buildStep.project), buildProject: buildStep.project ?? DEFAULT_PROJECT };
+    return {
+      reach: reachOfInstruction(id, buildStep.project),
+      buildProject: buildStep.project ?? DEFAULT_PROJECT,
+    };
   if (extras ?? helper) return reach === undefined ? {} : { reach };
   return settingsOf({ labels: config.Labels ?? undefined }).reachesMetadata
     ? { reach: { hasMetadata: true } }
@@ -27,7 +30,7 @@ export function refuseRuleLabels(labels: LabelMap): void {
     );
 }
 
-/** A member's step may run the code of any branch, so it is kept even from the services of its own project. */
-function reachOfStep(id: string, project: string | undefined): Reach {
+/** A member's instruction may run the code of any branch, so it is kept even from the services of its own project. */
+function reachOfInstruction(id: string, project: string | undefined): Reach {
   return { nodePorts: [], ...(project && { zone: `${project}/${id}`, apartOn: [DEFAULT_BRIDGE] }) };
 }

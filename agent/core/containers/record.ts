@@ -78,7 +78,7 @@ export interface ContainerSpec {
   readonly helper?: Helper;
   /** What a task or a helper may connect to, as the managers last decided. */
   readonly reach?: Reach;
-  /** Present for a build step. The builds of administrators have no project. */
+  /** Present for a build instruction. The builds of administrators have no project. */
   readonly buildStep?: { readonly project?: string };
   /** Warnings about requested limits that were dropped from `hostConfig` because the kernel does not support them. */
   readonly limitWarnings?: readonly string[];

@@ -23,14 +23,14 @@ const MOUNTS = '/proc/mounts';
 /** The targets of /etc/mtab in the images of distributions. */
 const TO_MOUNTS = /^(\.\.)?\/proc\/(self\/)?mounts$/;
 
-/** The paths of a step of BuildKit. */
+/** The paths of an instruction of BuildKit. */
 export const SANDBOX_PATHS: readonly RuntimePath[] = [
   ...[...KERNEL_FOLDERS, 'etc'].map((name) => ({ name, kind: 'folder' as const })),
   { name: 'etc/hosts', kind: 'file' },
   { name: 'etc/resolv.conf', kind: 'file' },
 ];
 
-/** The paths of a container, and of a step of the classic builder. */
+/** The paths of a container, and of an instruction of the classic builder. */
 export const CONTAINER_PATHS: readonly RuntimePath[] = [
   ...SANDBOX_PATHS,
   { name: 'etc/hostname', kind: 'file' },

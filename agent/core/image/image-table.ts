@@ -29,13 +29,13 @@ export interface StoredImage {
   readonly content: ImageManifest;
   /** Chain ids of the unpacked layers, base first. */
   readonly chain: readonly Digest[];
-  /** Id of the image that the previous build step produced. */
+  /** Id of the image that the previous build instruction produced. */
   readonly parent?: Digest;
-  /** Hash of the build step and its inputs. A step with the same key can reuse this image. */
+  /** Hash of the build instruction and its inputs. An instruction with the same key can reuse this image. */
   readonly cacheKey?: string;
-  /** The image is only build cache and never listed. Not set for the classic builder's steps, which `images -a` shows. */
+  /** The image is only build cache and never listed. Not set for the classic builder's instructions, which `images -a` shows. */
   readonly hidden?: true;
-  /** End of the last build that used this step, and the number of such builds. Absent for other images. */
+  /** End of the last build that used this instruction, and the number of such builds. Absent for other images. */
   readonly usedAtMs?: number;
   readonly useCount?: number;
   /**

@@ -40,7 +40,7 @@ import type { ImageStore } from './image-store.ts';
 import { indexEntries, type StoredImage } from './image-table.ts';
 import { localTag, maybeFindImage } from './lookup.ts';
 import { type Descriptor, MEDIA_TYPES } from './oci.ts';
-import type { PortableStep } from './portable-step.ts';
+import type { PortableInstruction } from './portable-instruction.ts';
 import { noProgress, type ProgressSink, WARNING } from './progress.ts';
 import { type LookupOpts, Resolver } from './resolver.ts';
 import { type Declared, DeclaredVolumes, declaredIn } from './transfer/declared-volumes.ts';
@@ -332,9 +332,9 @@ export class Images implements ImagesOfEngine {
     };
   }
 
-  /** Fetches the result of a build step from a build cache. Only builds see the image. */
-  async fetchStep(
-    { key, config, layers }: PortableStep,
+  /** Fetches the result of a build instruction from a build cache. Only builds see the image. */
+  async fetchInstruction(
+    { key, config, layers }: PortableInstruction,
     opts: Pick<FetchOpts, 'source' | 'progress' | 'signal'>,
   ): Promise<StoredImage> {
     const { store } = this;

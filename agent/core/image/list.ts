@@ -42,7 +42,7 @@ function isListed(
   const dangling = flagFilter(filters, 'dangling');
   if (dangling !== undefined && dangling === hasNames) return false;
   if (filters.has('reference')) return names.length > 0;
-  // An image without a name is an intermediate build step if other images were built on it. Only `all` shows those.
+  // An image without a name is an intermediate build instruction if other images were built on it. Only `all` shows those.
   return hasNames || names.length > 0 || all || store.table.children(image.id).length === 0;
 }
 

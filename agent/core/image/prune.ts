@@ -177,8 +177,8 @@ function isUntaggedLeaf({ table }: ImageStore, { id }: StoredImage): boolean {
   return table.children(id).length === 0 && table.namesOf(id).every(isDigestName);
 }
 
-/** Removes the images of classic build steps that no named image is based on. */
-export async function pruneClassicSteps(store: ImageStore): Promise<Pruned> {
+/** Removes the images of classic build instructions that no named image is based on. */
+export async function pruneClassicInstructions(store: ImageStore): Promise<Pruned> {
   const before = contentBytes(store);
   const steps = store.table
     .images()
@@ -187,7 +187,7 @@ export async function pruneClassicSteps(store: ImageStore): Promise<Pruned> {
   return { removals, bytes: Math.max(0, before - contentBytes(store)) };
 }
 
-/** True if BuildKit built the image. Even without a name, such an image is a build result, not a cached step. */
+/** True if BuildKit built the image. Even without a name, such an image is a build result, not a cached instruction. */
 function isByBuildkit({ config }: StoredImage): boolean {
   return config.history?.at(-1)?.comment === BUILDKIT_COMMENT;
 }

@@ -17,13 +17,13 @@ export interface NewImage {
   /** The file changes of the new image, if any. */
   readonly layer?: NewLayer | undefined;
   readonly run: RunConfig;
-  /** The entry of the step that made the image; absent if `earlierHistory` has all entries. */
+  /** The entry of the instruction that made the image; absent if `earlierHistory` has all entries. */
   readonly history?: Omit<HistoryEntry, 'created' | 'empty_layer'>;
   /** Default: the author in `history`. */
   readonly author?: string;
-  /** Entries before `history` for steps that changed no files and have no image of their own. */
+  /** Entries before `history` for instructions that changed no files and have no image of their own. */
   readonly earlierHistory?: readonly HistoryEntry[];
-  /** Marks the image as the result of a build step that has this cache key. */
+  /** Marks the image as the result of a build instruction that has this cache key. */
   readonly cacheKey?: string;
   /** The image is only build cache. */
   readonly hidden?: true | undefined;

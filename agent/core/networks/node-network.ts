@@ -120,7 +120,7 @@ export interface SandboxRequest {
   /** The container cannot change its own interfaces and routes, so any change to them is damage and is reverted. */
   readonly fixedNetwork?: true;
   readonly reach?: Reach;
-  /** For a build step, the project whose exceptions `node-port` apply. */
+  /** For a build instruction, the project whose exceptions `node-port` apply. */
   readonly buildProject?: string;
 }
 

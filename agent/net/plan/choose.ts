@@ -52,7 +52,7 @@ export function chooseSandbox(request: SandboxRequest, facts: ChoiceFacts): Sand
   );
 }
 
-/** Returns the reach of a new container, for a build step with the ports that its project may use. */
+/** Returns the reach of a new container, for a build instruction with the ports that its project may use. */
 function withBuildPorts(
   { reach = {}, buildProject }: SandboxRequest,
   cluster: NetworkState | undefined,

@@ -151,7 +151,7 @@ function* checkStageCasing({ stages }: LintFile): Iterable<LintWarning> {
 /** Returns the environment variables of a base image or build context; undefined if it is not known. */
 type EnvOfImage = (name: string) => readonly string[] | undefined;
 
-/** Variables that every step has. */
+/** Variables that every instruction has. */
 const ALWAYS = ['PATH', 'HTTP_PROXY', 'HTTPS_PROXY', 'FTP_PROXY', 'NO_PROXY', 'ALL_PROXY'];
 
 /** Warns of undefined variables. Skips stages whose base image is unknown. */

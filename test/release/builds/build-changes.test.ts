@@ -9,7 +9,7 @@ const firstSeed = Number(process.env['SHOAL_TEST_SEED'] ?? 1000);
 const CHANGE_MS_MAX = 2000;
 const START_MS_MAX = 120_000;
 
-test('generated changes: no result is stale, and unaffected steps are cached', async (t) => {
+test('generated changes: no result is stale, and unaffected instructions are cached', async (t) => {
   t.timeout(START_MS_MAX + changes * CHANGE_MS_MAX);
   const findings: string[] = [];
   const opts = { firstSeed, changes, changesPerSeed: 10, daemons: 3, shrunkMax: 5 };

@@ -38,7 +38,7 @@ interface Shop {
   update(...args: string[]): Promise<string>;
 }
 
-function isStepRunning(): boolean {
+function isInstructionRunning(): boolean {
   return spawnSync('pgrep', ['--full', '--exact', 'sleep 617']).status === 0;
 }
 
@@ -107,14 +107,14 @@ async function checkLosses(t: ExecutionContext, shop: Shop): Promise<void> {
   write(ENDLESS);
   const bob = await access.user('bob', { shop: 'deployer' });
   const revoked = bob.tryShoal(['deploy'], { cwd });
-  await waitFor('the step runs', isStepRunning);
+  await waitFor('the step runs', isInstructionRunning);
   await access.revoke(bob.credential);
   t.like(await revoked, { code: 1 });
   t.notRegex((await revoked).err, /does not respond/);
-  await waitFor('the step of the revoked credential ends', () => !isStepRunning());
+  await waitFor('the step of the revoked credential ends', () => !isInstructionRunning());
 
   const endless = ann.tryShoal(['deploy'], { cwd });
-  await waitFor('the step runs again', isStepRunning);
+  await waitFor('the step runs again', isInstructionRunning);
   await cluster.kill('m3');
   t.like(await endless, { code: 1 });
   t.regex((await endless).err, /Node m3 does not respond now/);

@@ -24,7 +24,7 @@ import {
 export type BuildOutcome = { readonly image: ImageSummary } | { readonly failure: BuildFailure };
 
 export interface BuildOpts {
-  /** Takes steps from the cache of earlier builds. */
+  /** Takes instructions from the cache of earlier builds. */
   readonly useCache?: boolean;
   /**
    * Name of the context's folder; by default a new one. BuildKit takes contexts in folders of one name for versions of
@@ -33,9 +33,9 @@ export interface BuildOpts {
   readonly contextName?: string;
   /** Modification times of the context's files. */
   readonly timeOf?: TimeOf;
-  /** Builds with one namespace share their cache mounts, which is part of the steps' keys; by default a new one. */
+  /** Builds with one namespace share their cache mounts, which is part of the instructions' keys; by default a new one. */
   readonly cacheNamespace?: string;
-  /** Keeps the image until `removeResults`. In the classic builder it is the cache of the last step. */
+  /** Keeps the image until `removeResults`. In the classic builder it is the cache of the last instruction. */
   readonly keepsImage?: boolean;
   /** Calls BuildKit's API from this process instead of starting buildx, if the case allows it. */
   readonly usesApi?: boolean;

@@ -3,7 +3,7 @@ import type { CaseFiles } from './build-case.ts';
 /* What builds find outside their case: base images, and files on a server. */
 
 /**
- * The program `see NAME [PATH…]` writes what a step sees into /tmp/seen-NAME: user, folder and environment, and for each
+ * The program `see NAME [PATH…]` writes what an instruction sees into /tmp/seen-NAME: user, folder and environment, and for each
  * path its files and whether they can be changed.
  */
 const SEE = String.raw`#!/bin/sh

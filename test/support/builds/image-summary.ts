@@ -11,7 +11,7 @@ export interface ImageSummary {
   readonly config: Readonly<Record<string, unknown>>;
   /** Number of layers after that of the base image. */
   readonly layers: number;
-  /** Steps after that of the base image; `-` marks those without a layer. */
+  /** Instructions after that of the base image; `-` marks those without a layer. */
   readonly history: readonly string[];
   /** Type, mode, owner, modification time and content of each file that is not as in the base image, or `removed`. */
   readonly files: Readonly<Record<string, string>>;

@@ -8,8 +8,8 @@ import { moveToTrash } from '../../image/disk.ts';
 import type { ImageStore } from '../../image/image-store.ts';
 import type { StoredImage } from '../../image/image-table.ts';
 import { SingleFlight } from '../../image/transfer/single-flight.ts';
+import { instructionRecords, isUsed } from './instruction-records.ts';
 import { type CacheKind, type CacheRecord, type CacheRule, chooseRemovals } from './records.ts';
-import { isUsed, stepRecords } from './step-records.ts';
 
 /** A folder of the build cache. */
 export interface KeptFolder {
@@ -30,7 +30,7 @@ export interface KeptFolders {
   list(): readonly KeptFolder[];
 }
 
-export interface StepResult {
+export interface InstructionResult {
   readonly image: StoredImage;
   readonly isCached: boolean;
 }
@@ -54,13 +54,13 @@ export interface BuildCacheModules {
 }
 
 /**
- * The build cache of this node: the results of build steps, and folders that outlive builds. Parts that a running build
+ * The build cache of this node: the results of build instructions, and folders that outlive builds. Parts that a running build
  * uses are never removed.
  */
 export class BuildCache implements AsyncDisposable {
   readonly digests: KeptDigests;
-  /** The steps that builds look up or execute now, by cache key. */
-  readonly runningSteps = new SingleFlight<StepResult>();
+  /** The instructions that builds look up or execute now, by cache key. */
+  readonly runningInstructions = new SingleFlight<InstructionResult>();
   readonly #opts: BuildCacheOpts;
   readonly #modules: BuildCacheModules;
   readonly #folders: KeptFolders[];
@@ -90,7 +90,7 @@ export class BuildCache implements AsyncDisposable {
   }
 
   async records(): Promise<CacheRecord[]> {
-    const records: CacheRecord[] = stepRecords(this.#modules.store);
+    const records: CacheRecord[] = instructionRecords(this.#modules.store);
     for (const { kind, folder } of this.#kept()) {
       const { path: _path, content: _content, ...facts } = folder;
       records.push({ ...facts, kind, bytes: await this.#bytesOf(folder), parents: [], shared: false });
@@ -128,9 +128,9 @@ export class BuildCache implements AsyncDisposable {
     const { store, clock } = this.#modules;
     const usedAtMs = clock.wallMs();
     const known = [...images].map((id) => store.table.get(id)).filter((image) => image !== undefined);
-    const steps = known.filter(({ cacheKey }) => cacheKey !== undefined);
+    const instructions = known.filter(({ cacheKey }) => cacheKey !== undefined);
     store.table.changeSoon((edit) => {
-      for (const image of steps) edit.put({ ...image, usedAtMs, useCount: (image.useCount ?? 0) + 1 });
+      for (const image of instructions) edit.put({ ...image, usedAtMs, useCount: (image.useCount ?? 0) + 1 });
     });
   }
 
@@ -157,17 +157,19 @@ export class BuildCache implements AsyncDisposable {
     if (chosen.length === 0) return [];
     const { store } = this.#modules;
     const ids = new Set(chosen.map(({ id }) => id));
-    const steps = stepRecords(store).filter(({ id, image }) => ids.has(id) && !isUsed(store, image));
+    const instructions = instructionRecords(store).filter(
+      ({ id, image }) => ids.has(id) && !isUsed(store, image),
+    );
     const folders = this.#kept().filter(({ folder }) => ids.has(folder.id) && !folder.inUse);
     for (const { folder } of folders) {
       moveToTrash(folder.path, join(store.root, 'trash'));
       this.#sizes.delete(folder.path);
     }
     await store.table.change((edit) => {
-      for (const { image } of steps) edit.remove(image.id);
+      for (const { image } of instructions) edit.remove(image.id);
     });
     await store.collect();
-    const removed = new Set([...steps.map(({ id }) => id), ...folders.map(({ folder }) => folder.id)]);
+    const removed = new Set([...instructions.map(({ id }) => id), ...folders.map(({ folder }) => folder.id)]);
     return chosen.filter(({ id }) => removed.has(id));
   }
 

@@ -2,11 +2,11 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { type Digest, hexOf, isDigest } from '#proto/image/digest.ts';
 import type { Descriptor } from '../../image/oci.ts';
-import type { PortableStep } from '../../image/portable-step.ts';
+import type { PortableInstruction } from '../../image/portable-instruction.ts';
 
 /** Media type of the document that describes a build cache, as BuildKit names it. */
 export const CACHE_CONFIG_TYPE = 'application/vnd.buildkit.cacheconfig.v0';
-/** Limit on the total size of the steps' image configs, which largely repeat each other. */
+/** Limit on the total size of the instructions' image configs, which largely repeat each other. */
 const CONFIGS_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A layer of a cached image. `parent` is the index of the layer below it; -1 for the bottom layer. */
@@ -16,7 +16,7 @@ interface CacheLayer {
   readonly annotations: { readonly mediaType: string; readonly size: number };
 }
 
-/** A step in BuildKit's record format. Records that BuildKit itself wrote have no image configs. */
+/** An instruction in BuildKit's record format. Records that BuildKit itself wrote have no image configs. */
 interface CacheRecord {
   readonly digest: Digest;
   readonly layers?: readonly { readonly layer: number }[];
@@ -24,13 +24,13 @@ interface CacheRecord {
   readonly 'shoal.configs'?: string;
 }
 
-/** The layers and steps of a build cache in BuildKit's format `cacheconfig.v0`. */
+/** The layers and instructions of a build cache in BuildKit's format `cacheconfig.v0`. */
 export interface CacheDocument {
   readonly layers: readonly CacheLayer[];
   readonly records: readonly CacheRecord[];
 }
 
-export function cacheDocumentOf(steps: readonly PortableStep[]): CacheDocument {
+export function cacheDocumentOf(instructions: readonly PortableInstruction[]): CacheDocument {
   const layers: CacheLayer[] = [];
   const indexes = new Map<string, number>();
   const indexOf = (chain: readonly Descriptor[]): number => {
@@ -44,8 +44,8 @@ export function cacheDocumentOf(steps: readonly PortableStep[]): CacheDocument {
     indexes.set(name, layers.length);
     return layers.push({ blob, parent, annotations: { mediaType, size } }) - 1;
   };
-  const configs = gzipSync(JSON.stringify(steps.map(({ config }) => config))).toString('base64');
-  const records = steps.map(({ key, layers: chain }, index) => {
+  const configs = gzipSync(JSON.stringify(instructions.map(({ config }) => config))).toString('base64');
+  const records = instructions.map(({ key, layers: chain }, index) => {
     const layer = indexOf(chain);
     return {
       digest: `sha256:${key}`,
@@ -66,10 +66,10 @@ export function layersOfImage(layers: readonly Descriptor[]): CacheLayer[] {
 }
 
 /**
- * Returns the steps of a cache document; undefined if another builder wrote it, whose steps cannot be matched.
+ * Returns the instructions of a cache document; undefined if another builder wrote it, whose instructions cannot be matched.
  * INVALID_ARGUMENT if the document is damaged.
  */
-export function stepsIn({ layers, records }: CacheDocument): PortableStep[] | undefined {
+export function instructionsIn({ layers, records }: CacheDocument): PortableInstruction[] | undefined {
   if (!Array.isArray(layers) || !Array.isArray(records)) throw damaged('layers or records are missing');
   const packed = (records as readonly CacheRecord[])[0]?.['shoal.configs'];
   if (packed === undefined) return undefined;

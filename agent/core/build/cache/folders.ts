@@ -33,7 +33,7 @@ export interface CacheRequest {
   readonly emptied?: Set<string> | undefined;
 }
 
-/** The folders of one step, in the order of its requests. Disposal releases them. */
+/** The folders of one instruction, in the order of its requests. Disposal releases them. */
 export interface UsedCaches extends Disposable {
   readonly paths: readonly string[];
 }
@@ -55,8 +55,8 @@ const USE_RECORD = 'use.json';
 const UNSYNCED = 'unsynced';
 
 /**
- * The folders of `RUN --mount=type=cache`, which outlive builds. A step gets all its folders at once, and holds none while it
- * waits, so steps never wait for each other in a circle.
+ * The folders of `RUN --mount=type=cache`, which outlive builds. An instruction gets all its folders at once, and holds none while it
+ * waits, so instructions never wait for each other in a circle.
  */
 export class CacheFolders implements KeptFolders {
   readonly kind = 'exec.cachemount';
@@ -67,7 +67,7 @@ export class CacheFolders implements KeptFolders {
   /** The folders that this process has marked UNSYNCED, each with a token that identifies its latest use. */
   readonly #marked = new Map<string, symbol>();
   readonly #preparing = new KeyedMutex();
-  /** Emits `release` when a step has released its folders. */
+  /** Emits `release` when an instruction has released its folders. */
   readonly #events = new EventEmitter().setMaxListeners(0);
 
   constructor(root: string, { clock }: { readonly clock: Clock }) {
@@ -90,7 +90,7 @@ export class CacheFolders implements KeptFolders {
     return { paths, [Symbol.dispose]: () => held.dispose() };
   }
 
-  /** Waits until each cache has a folder for the step, and returns their names. They are in use until `stack` is disposed. */
+  /** Waits until each cache has a folder for the instruction, and returns their names. They are in use until `stack` is disposed. */
   async #take(
     caches: ReadonlyMap<string, readonly CacheRequest[]>,
     stack: DisposableStack,
@@ -99,7 +99,7 @@ export class CacheFolders implements KeptFolders {
     for (;;) {
       signal.throwIfAborted();
       const choices = [...caches].flatMap(([cache, requests]) => {
-        // As in BuildKit, the first mount of a cache decides how the step shares it.
+        // As in BuildKit, the first mount of a cache decides how the instruction shares it.
         const [{ id, sharing }] = requests as readonly [CacheRequest];
         const name = chooseFolder(cache, sharing, this.#foldersOf(cache));
         return name === undefined ? [] : [{ cache, name, id, sharing }];
@@ -133,7 +133,7 @@ export class CacheFolders implements KeptFolders {
     };
   }
 
-  /** Removes the folders of a cache, once for each build. Steps that use one keep it until they end. */
+  /** Removes the folders of a cache, once for each build. Instructions that use one keep it until they end. */
   #maybeEmpty(cache: string, emptied: CacheRequest['emptied']): void {
     if (emptied === undefined || emptied.has(cache)) return;
     emptied.add(cache);
@@ -143,7 +143,7 @@ export class CacheFolders implements KeptFolders {
     }
   }
 
-  /** Renames a folder first, so that no step finds a part of it. Pruning removes what a failure leaves. */
+  /** Renames a folder first, so that no instruction finds a part of it. Pruning removes what a failure leaves. */
   #remove(path: string): void {
     this.#marked.delete(path);
     if (!existsSync(path)) return;
@@ -159,7 +159,7 @@ export class CacheFolders implements KeptFolders {
     if (isMarked && !this.#marked.has(path)) await rm(content, { recursive: true, force: true });
     mkdirSync(path, { recursive: true });
     if (!isMarked) await replaceFile(mark, '');
-    // Until the seed is complete the mark has no token, so after a failure the next step begins again.
+    // Until the seed is complete the mark has no token, so after a failure the next instruction begins again.
     if (!existsSync(content)) {
       this.#marked.delete(path);
       makeFolder(content, request);
@@ -233,17 +233,17 @@ function recordIn(path: string): UseRecord {
 
 export type Sharing = 'shared' | 'private' | 'locked';
 
-/** The steps that use a folder of a cache mount. */
+/** The instructions that use a folder of a cache mount. */
 export interface FolderUse {
   readonly users: number;
-  /** Whether more steps with `sharing=shared` may use it. */
+  /** Whether more instructions with `sharing=shared` may use it. */
   readonly isShared: boolean;
   /** A build has emptied the cache. The folder is removed after its last user. */
   readonly isDiscarded: boolean;
 }
 
 /**
- * Returns the name of the folder that a step gets for a cache mount; undefined if it must wait. `folders` are those of the
+ * Returns the name of the folder that an instruction gets for a cache mount; undefined if it must wait. `folders` are those of the
  * cache, with their use. If all are taken, only `locked` waits, and the others get a new folder. Pure.
  */
 function chooseFolder(

@@ -1,7 +1,7 @@
 /** Kinds of build cache, under BuildKit's names. */
 export type CacheKind = 'regular' | 'exec.cachemount' | 'source.local';
 
-/** One removable part of the build cache: the result of a step, or a folder. */
+/** One removable part of the build cache: the result of an instruction, or a folder. */
 export interface CacheRecord {
   readonly id: string;
   readonly kind: CacheKind;
@@ -50,7 +50,7 @@ export function chooseRemovals(
   const candidates = records
     .filter((record) => !record.inUse && (rule.all || !record.shared) && isOld(record))
     .filter((record) => rule.matches?.(record) ?? true)
-    // Steps of one build were used at the same time. Later steps go first, as they are useless without earlier ones.
+    // Instructions of one build were used at the same time. Later instructions go first, as they are useless without earlier ones.
     .sort((a, b) => lastUse(a) - lastUse(b) || b.createdAtMs - a.createdAtMs);
   const removals: CacheRecord[] = [];
   for (const record of candidates) {

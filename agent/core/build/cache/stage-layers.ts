@@ -5,9 +5,9 @@ import type { HistoryEntry } from '../../image/oci.ts';
 export interface StageLayers {
   /** The image that the first of these stages starts from; undefined for `scratch`. */
   readonly origin: StoredImage | undefined;
-  /** The result of the last step that changed files. */
-  readonly step: StoredImage | undefined;
-  /** Identifies the layers of `origin` and all steps that changed files since. */
+  /** The result of the last instruction that changed files. */
+  readonly result: StoredImage | undefined;
+  /** Identifies the layers of `origin` and all instructions that changed files since. */
   readonly key: string;
   /** The instructions since `origin`, without times. */
   readonly history: readonly HistoryEntry[];
@@ -22,11 +22,11 @@ const NO_TIME = new Date(0).toISOString();
  * Returns the history of a stage's image and its time of creation. As in BuildKit, an instruction that changes no files has
  * the time of a neighbouring layer, so that equal layers and instructions always give the same image id. Pure.
  */
-export function datedHistory({ origin, step, history }: StageLayers): {
+export function datedHistory({ origin, result, history }: StageLayers): {
   readonly history: readonly HistoryEntry[];
   readonly created: string;
 } {
-  const times = (step?.config.history ?? []).map(({ created }) => created);
+  const times = (result?.config.history ?? []).map(({ created }) => created);
   const created = times.at(-1) ?? origin?.config.created ?? NO_TIME;
   let layers = 0;
   const dated = history.map((entry) => {

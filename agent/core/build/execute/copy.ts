@@ -3,8 +3,8 @@ import { namesAccount } from '../../image/copy/owner.ts';
 import type { CopyArgs, CopySourceFile } from '../../image/copy/tree-copy.ts';
 import type { PackedFile } from '../../image/write.ts';
 import { settleBoth } from '../../settle-both.ts';
-import type { Unkeyed } from '../cache/step-key.ts';
-import type { ChangedFiles, StepTools } from './step-tools.ts';
+import type { Unkeyed } from '../cache/instruction-key.ts';
+import type { ChangedFiles, InstructionTools } from './instruction-tools.ts';
 
 type CopyOptions = Omit<CopyArgs, 'root' | 'sources' | 'mtime' | 'layer' | 'isShared'>;
 
@@ -16,7 +16,7 @@ type StoredSource = Omit<Extract<CopySourceFile, { root: string }>, 'root'> & {
 
 export type CopySource = StoredSource | Exclude<CopySourceFile, { root: string }>;
 
-/** The input of a COPY or ADD step. */
+/** The input of a COPY or ADD instruction. */
 export interface CopyInput extends CopyOptions {
   readonly sources: readonly CopySource[];
   /** Number of files, including those inside source folders, and their total size. They only choose the fastest way to copy. */
@@ -28,7 +28,7 @@ const SHARED_FILES_MIN = 1_000;
 /** At this average file size, compressing the files takes as long as writing them. */
 const SMALL_FILE_BYTES = 6 * 1024;
 
-export async function executeCopy(input: CopyInput, tools: StepTools): Promise<ChangedFiles> {
+export async function executeCopy(input: CopyInput, tools: InstructionTools): Promise<ChangedFiles> {
   const { folders, base } = tools;
   checkOwner(input, tools);
   const overlay = await folders.writable(base);
@@ -40,7 +40,7 @@ export async function executeCopy(input: CopyInput, tools: StepTools): Promise<C
 }
 
 /** Creates the folder `dest`, as WORKDIR does. */
-export async function executeWorkdir(input: CopyOptions, tools: StepTools): Promise<ChangedFiles> {
+export async function executeWorkdir(input: CopyOptions, tools: InstructionTools): Promise<ChangedFiles> {
   const { folders, base, modules, signal } = tools;
   checkOwner(input, tools);
   const overlay = await folders.writable(base);
@@ -51,7 +51,7 @@ export async function executeWorkdir(input: CopyOptions, tools: StepTools): Prom
 }
 
 /** Refuses a name as owner in a stage without files. The message begins with that of BuildKit. */
-function checkOwner({ chown, style }: CopyOptions, { base }: StepTools): void {
+function checkOwner({ chown, style }: CopyOptions, { base }: InstructionTools): void {
   const hasFiles = base !== undefined && base.config.rootfs.diff_ids.length > 0;
   if (style === 'classic' || hasFiles || chown === undefined || !namesAccount(chown)) return;
   throw invalid(
@@ -63,7 +63,7 @@ function checkOwner({ chown, style }: CopyOptions, { base }: StepTools): void {
 async function copyInto(
   { root, upper }: { readonly root: string; readonly upper: string },
   { size, sources, ...options }: CopyInput,
-  { modules, signal, folders, areFilesNeeded }: StepTools,
+  { modules, signal, folders, areFilesNeeded }: InstructionTools,
 ): Promise<PackedFile | undefined> {
   const { count, bytes } = size.value;
   const file = folders.fresh('layer');
@@ -81,7 +81,7 @@ async function copyInto(
   if ('packed' in copied) return { ...copied.packed, file };
   const folder = copied.prepared;
   const archive = pool.run('copyPart', { folder, part: 'archive' }, { signal });
-  // No later step reads these small files, so only pack the layer. It is unpacked after the build has returned.
+  // No later instruction reads these small files, so only pack the layer. It is unpacked after the build has returned.
   if (!areFilesNeeded && bytes < count * SMALL_FILE_BYTES) {
     const packed = await archive;
     return packed && { ...packed, file, isAlone: true };

@@ -3,13 +3,13 @@ import { basename, dirname, join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import type { RunMount, SecretMount, SshMount } from '#proto/dockerfile/run-mounts.ts';
 import { nameOf } from '#proto/image/tar-entry.ts';
+import type { RunRequest } from '../../containers/instructions/instruction-runner.ts';
 import type { MountPoint } from '../../containers/record.ts';
-import type { RunStep } from '../../containers/steps/step-runner.ts';
 import type { MemoryFile } from '../../engine.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { CacheRequest } from '../cache/folders.ts';
-import type { Unkeyed } from '../cache/step-key.ts';
-import type { StepTools } from './step-tools.ts';
+import type { Unkeyed } from '../cache/instruction-key.ts';
+import type { InstructionTools } from './instruction-tools.ts';
 
 /** Files of the context, a stage or an image. `hash` identifies them, wherever they are. */
 export interface MountedFiles {
@@ -32,12 +32,12 @@ type CacheMount = WithoutSource<'cache'> & {
 /** A `--mount` with an absolute target, and with its files in place of `from` and `source`. */
 export type ResolvedMount = BindMount | CacheMount | Exclude<RunMount, { type: 'bind' | 'cache' }>;
 
-/** The mounts of a RUN step, ready for its container. Disposal unmounts and releases them. */
-export type PreparedMounts = Disposable & Pick<RunStep, 'mounts' | 'files' | 'env' | 'sockets'>;
+/** The mounts of a RUN instruction, ready for its container. Disposal unmounts and releases them. */
+export type PreparedMounts = Disposable & Pick<RunRequest, 'mounts' | 'files' | 'env' | 'sockets'>;
 
 export async function prepareMounts(
   mounts: readonly ResolvedMount[],
-  tools: StepTools,
+  tools: InstructionTools,
 ): Promise<PreparedMounts> {
   using stack = new DisposableStack();
   const caches = mounts.filter((mount) => mount.type === 'cache');
@@ -46,7 +46,7 @@ export async function prepareMounts(
   const points: MountPoint[] = [];
   const files: MemoryFile[] = [];
   const env: string[] = [];
-  const sockets: RunStep['sockets'][number][] = [];
+  const sockets: RunRequest['sockets'][number][] = [];
   for (const mount of mounts) {
     switch (mount.type) {
       case 'bind':
@@ -82,7 +82,7 @@ function pointOf(source: string, destination: string, rw: boolean): MountPoint {
   return { type: 'bind', source, destination, mode: '', rw, propagation: 'rprivate' };
 }
 
-/** Unlike the tmpfs of a container, that of a step may hold programs and devices. */
+/** Unlike the tmpfs of a container, that of an instruction may hold programs and devices. */
 function tmpfsOf({ target, writable, sizeBytes }: Extract<RunMount, { type: 'tmpfs' }>): MountPoint {
   const options = [
     'exec',
@@ -95,7 +95,7 @@ function tmpfsOf({ target, writable, sizeBytes }: Extract<RunMount, { type: 'tmp
 
 function bindOf(
   { files, target, writable }: BindMount,
-  { folders }: StepTools,
+  { folders }: InstructionTools,
   stack: DisposableStack,
 ): MountPoint {
   const path = pathInRoot(files.root.value, files.path.value);
@@ -113,12 +113,16 @@ function copyOwnerAndMode(from: string, to: string): void {
   chmodSync(to, mode);
 }
 
-function cacheRequestOf({ files, emptied, ...mount }: CacheMount, tools: StepTools): CacheRequest {
+function cacheRequestOf({ files, emptied, ...mount }: CacheMount, tools: InstructionTools): CacheRequest {
   const seed = files && { hash: files.hash, copyTo: (folder: string) => copySeed(files, folder, tools) };
   return { ...mount, seed, emptied: emptied.value };
 }
 
-async function copySeed(files: MountedFiles, root: string, { modules, signal }: StepTools): Promise<void> {
+async function copySeed(
+  files: MountedFiles,
+  root: string,
+  { modules, signal }: InstructionTools,
+): Promise<void> {
   const path = pathInRoot(files.root.value, files.path.value);
   if (!statSync(path).isDirectory())
     throw invalid(
@@ -132,14 +136,17 @@ async function copySeed(files: MountedFiles, root: string, { modules, signal }: 
 
 async function secretOf(
   { id, required }: SecretMount,
-  { client }: StepTools,
+  { client }: InstructionTools,
 ): Promise<Uint8Array | undefined> {
   const data = await client.secret(id);
   if (data === undefined && required) throw invalid(`secret ${id}: not found`);
   return data;
 }
 
-async function agentOf({ id, required }: SshMount, { client }: StepTools): Promise<string | undefined> {
+async function agentOf(
+  { id, required }: SshMount,
+  { client }: InstructionTools,
+): Promise<string | undefined> {
   const socket = await client.sshAgent(id);
   if (socket === undefined && required) throw invalid(`unset ssh forward key ${id}`);
   return socket;

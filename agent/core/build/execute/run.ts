@@ -5,8 +5,8 @@ import { codeOf, messageOf, refused, ShoalError, subcodeOf } from '#proto/base/e
 import type { BuildStyle } from '#proto/dockerfile/style.ts';
 import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
 import { nameOf } from '#proto/image/tar-entry.ts';
+import type { InstructionResult, RunRequest } from '../../containers/instructions/instruction-runner.ts';
 import type { MountPoint } from '../../containers/record.ts';
-import type { RunStep, StepResult } from '../../containers/steps/step-runner.ts';
 import type { MemoryFile } from '../../engine.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
 import { hasEmulatorFor } from '../../linux/emulators.ts';
@@ -14,20 +14,20 @@ import { isEmptyFolder } from '../../linux/files/folder.ts';
 import { Handle } from '../../linux/files/handle.ts';
 import { isWithin } from '../../linux/files/mounts.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
-import type { Unkeyed } from '../cache/step-key.ts';
+import type { Unkeyed } from '../cache/instruction-key.ts';
 import type { BuildFolders, WritableOverlay } from '../folders.ts';
-import { StepFailed } from '../output.ts';
+import { InstructionFailed } from '../output.ts';
+import type { ChangedFiles, InstructionTools } from './instruction-tools.ts';
 import { prepareMounts, type ResolvedMount } from './mounts.ts';
-import type { ChangedFiles, StepTools } from './step-tools.ts';
 
-/** Settings of a step's container. */
-type ContainerSettings = Partial<Pick<RunStep, 'env' | 'network' | 'project' | 'host' | 'image'>> & {
+/** Settings of an instruction's container. */
+type ContainerSettings = Partial<Pick<RunRequest, 'env' | 'network' | 'project' | 'host' | 'image'>> & {
   /** `--rm=false`: the container is also kept if its command succeeds. */
   readonly keepsSuccess?: boolean;
 };
 
-/** The input of a RUN step. */
-export interface RunInput extends Pick<RunStep, 'args' | 'workdir' | 'user' | 'hostname'> {
+/** The input of a RUN instruction. */
+export interface RunInput extends Pick<RunRequest, 'args' | 'workdir' | 'user' | 'hostname'> {
   readonly style: BuildStyle;
   /** An executable file in memory that `args` runs. */
   readonly script: { readonly path: string; readonly text: string } | undefined;
@@ -37,8 +37,8 @@ export interface RunInput extends Pick<RunStep, 'args' | 'workdir' | 'user' | 'h
   readonly machine: Unkeyed<ContainerSettings>;
 }
 
-/** Runs a command in a container of the step's base. */
-export async function executeRun(input: RunInput, tools: StepTools): Promise<ChangedFiles> {
+/** Runs a command in a container of the instruction's base. */
+export async function executeRun(input: RunInput, tools: InstructionTools): Promise<ChangedFiles> {
   const { folders, base } = tools;
   if (input.style === 'buildkit') checkArchitecture(tools);
   const overlay = await folders.writable(base);
@@ -55,11 +55,11 @@ export async function executeRun(input: RunInput, tools: StepTools): Promise<Cha
   return { tree: overlay.upper };
 }
 
-/** Copies the changes of a step through an archive, which keeps the marks of deleted files. */
+/** Copies the changes of an instruction through an archive, which keeps the marks of deleted files. */
 async function copyChanges(
   { upper, lowers }: WritableOverlay,
   target: string,
-  { folders, modules, signal }: StepTools,
+  { folders, modules, signal }: InstructionTools,
 ): Promise<void> {
   const { pool } = modules.images.store;
   const blob = folders.fresh('changes');
@@ -73,7 +73,7 @@ function scriptFiles({ script }: RunInput): MemoryFile[] {
 }
 
 /** Throws if this machine cannot run programs of the image's architecture. Trying would give a less helpful error. */
-function checkArchitecture({ base, modules }: StepTools): void {
+function checkArchitecture({ base, modules }: InstructionTools): void {
   const platform = base ? configPlatform(base.config) : HOST_PLATFORM;
   const { hasEmulatorFor: isEmulated = hasEmulatorFor } = modules;
   if (canRunOn(platform, HOST_PLATFORM) || isEmulated(platform.architecture)) return;
@@ -86,10 +86,10 @@ function checkArchitecture({ base, modules }: StepTools): void {
 async function run(
   { style, settings, machine, script: _script, mounts: _mounts, ...command }: RunInput,
   prepared: Pick<
-    RunStep,
+    RunRequest,
     'lowers' | 'upper' | 'work' | 'env' | 'mounts' | 'files' | 'sockets' | 'copyChanges'
   >,
-  { modules, signal, report, containerId }: StepTools,
+  { modules, signal, report, containerId }: InstructionTools,
 ): Promise<void> {
   signal.throwIfAborted();
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
@@ -116,14 +116,17 @@ async function run(
     style === 'classic'
       ? `The command '${line}' returned a non-zero code: ${exitCode}`
       : `${notCompleted(line)}: exit code: ${exitCode}`;
-  throw new StepFailed(outOfMemory ? `${message}: ${outOfMemoryText(outOfMemory)}` : message, exitCode);
+  throw new InstructionFailed(
+    outOfMemory ? `${message}: ${outOfMemoryText(outOfMemory)}` : message,
+    exitCode,
+  );
 }
 
 function outOfMemoryText({
   limitBytes,
   swapBytes,
   isRequested,
-}: NonNullable<StepResult['outOfMemory']>): string {
+}: NonNullable<InstructionResult['outOfMemory']>): string {
   const had = `out of memory: the step could use at most ${humanSize(limitBytes)}`;
   const swap = swapBytes > 0 ? ` and ${humanSize(swapBytes)} of swap` : '';
   return isRequested
@@ -135,7 +138,11 @@ function outOfMemoryText({
  * In BuildKit, a program that cannot be started ends with exit code 1, and the reason is its output. If the fault is the node's,
  * the error has the reason too, because `docker build -q` shows no output.
  */
-async function startFailure(error: unknown, line: string, report: StepTools['report']): Promise<StepResult> {
+async function startFailure(
+  error: unknown,
+  line: string,
+  report: InstructionTools['report'],
+): Promise<InstructionResult> {
   if (subcodeOf(error) === 'no-user')
     throw new ShoalError(codeOf(error), `${notCompleted(line)}: ${messageOf(error)}`, { cause: error });
   const reason = /unable to start container process: .*/s
@@ -143,7 +150,8 @@ async function startFailure(error: unknown, line: string, report: StepTools['rep
     .replace(/: unknown$/, '');
   if (reason === undefined) throw error;
   await report.output('stderr', `${reason}\n`);
-  if (codeOf(error) === 'INTERNAL') throw new StepFailed(`${notCompleted(line)}: exit code: 1: ${reason}`, 1);
+  if (codeOf(error) === 'INTERNAL')
+    throw new InstructionFailed(`${notCompleted(line)}: exit code: 1: ${reason}`, 1);
   return { exitCode: 1 };
 }
 
@@ -167,7 +175,7 @@ function missingMountPoints(
   const root = folders.mount(lowers);
   try {
     const missing = new Set<string>();
-    // The step gets an empty folder in place of a link or file at /etc.
+    // The instruction gets an empty folder in place of a link or file at /etc.
     const hasOwnEtc = lstatIfExists(nameOf(join(root, 'etc')))?.isDirectory() ?? false;
     for (const { destination } of mounts) {
       const isNew = !hasOwnEtc && isWithin(destination, '/etc');
@@ -201,11 +209,11 @@ function isMissing(path: string): boolean {
   return lstatIfExists(nameOf(path)) === undefined;
 }
 
-/** Removes mount points from the changed files of a step, unless the step has put content there. */
+/** Removes mount points from the changed files of an instruction, unless the instruction has put content there. */
 export function removeMountPoints(upper: string, paths: readonly string[]): void {
   using root = Handle.open(upper);
   for (const name of paths) {
-    // The step may have replaced a parent folder by a symbolic link, which must not be followed onto the host.
+    // The instruction may have replaced a parent folder by a symbolic link, which must not be followed onto the host.
     using parent = root.folderBelow(dirname(name));
     if (parent === undefined) continue;
     const path = join(parent.path, basename(name));

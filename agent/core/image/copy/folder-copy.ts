@@ -128,7 +128,7 @@ function* copied(
 }
 
 /**
- * Returns the entry of a copied file, with the owner and mode that the step sets. Throws for a character device 0:0: in an
+ * Returns the entry of a copied file, with the owner and mode that the instruction sets. Throws for a character device 0:0: in an
  * upper folder it would be a whiteout. Overlayfs refuses to create one, too.
  */
 export function copiedEntry(

@@ -4,7 +4,7 @@ import { patternOf } from '#proto/image/pattern.ts';
 import { decodeFileName } from '#proto/image/tar-entry.ts';
 import { entryOf, filesOf, itemEntry, type TreeItem, typeOf } from '../tree/tree-reader.ts';
 
-/** The files of a source folder that a step reads. Both its cache key and its copy are made from these files. */
+/** The files of a source folder that an instruction reads. Both its cache key and its copy are made from these files. */
 export interface Selection {
   /** Pattern of `--parents`: only matching paths and their parent folders are copied. Default: all. */
   readonly include?: string;

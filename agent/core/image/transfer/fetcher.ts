@@ -29,7 +29,7 @@ export interface FetchOpts {
   readonly platform?: Platform | undefined;
   readonly progress: ProgressSink;
   readonly signal?: AbortSignal | undefined;
-  /** Set for an image that only builds see. `cacheKey` identifies the build step that produced it. */
+  /** Set for an image that only builds see. `cacheKey` identifies the build instruction that produced it. */
   readonly forBuild?: { readonly cacheKey?: string; readonly hidden: true };
 }
 

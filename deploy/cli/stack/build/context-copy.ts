@@ -17,7 +17,7 @@ import { type ContextEntry, type ContextFiles, contextEntries } from './context-
 /**
  * Returns the folder that buildx should send, which sends files as they are: the context itself, or a copy at `target` if the
  * build is a preview's, or this machine has changed names, line ends, or who may read and execute.
- * With `readsAll`, the copy also has the files that no step names.
+ * With `readsAll`, the copy also has the files that no instruction names.
  */
 export function portableContext(
   files: ContextFiles,

@@ -14,7 +14,7 @@ export interface ContextFiles {
   readonly folder: string;
   /** The patterns of `.dockerignore`. */
   readonly exclude: readonly string[];
-  /** The paths and patterns that steps name; undefined for all files. */
+  /** The paths and patterns that instructions name; undefined for all files. */
   readonly paths?: readonly string[] | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface ContextEntry {
   readonly form: Form;
 }
 
-/** A path that a step names, with one pattern for each level. */
+/** A path that an instruction names, with one pattern for each level. */
 type Source = readonly (WildcardPattern | undefined)[];
 
 const EVERYTHING: readonly Source[] = [[]];
@@ -56,7 +56,7 @@ export function hashContext(files: ContextFiles, { checkout, hashes }: Reading):
   return digest;
 }
 
-/** Leaves out the files of desktops, and replaces `.git` by its commit, unless a step names such a file. */
+/** Leaves out the files of desktops, and replaces `.git` by its commit, unless an instruction names such a file. */
 function ofAllCheckouts(
   all: readonly ContextEntry[],
   { paths = [] }: ContextFiles,
@@ -80,7 +80,7 @@ export function contextEntries({ folder, exclude, paths }: ContextFiles, checkou
   const [ignored, sources] = [new PathPatterns(exclude), paths?.map(sourceOf) ?? EVERYTHING];
   const top = { parts: [], path: folder };
   const named = [...entriesOf(top, { ignored, sources, checkout })];
-  // A step follows a link that its path names or passes, which may lead to any other file.
+  // An instruction follows a link that its path names or passes, which may lead to any other file.
   const isFollowed = ({ parts, stats }: ContextEntry): boolean =>
     stats.isSymbolicLink() && sources.some((source) => source.length >= parts.length && meets(source, parts));
   return named.some(isFollowed) ? [...entriesOf(top, { ignored, sources: EVERYTHING, checkout })] : named;

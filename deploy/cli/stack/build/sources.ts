@@ -23,7 +23,7 @@ import { type Recipe, SERVICE_CONTEXT, tagsOf } from './recipe.ts';
 export interface Sources {
   /** Covers files and settings, and is the same in every folder and for every user. */
   readonly hash: string;
-  /** The images that the steps read, other than those of the stack's builds. */
+  /** The images that the instructions read, other than those of the stack's builds. */
   readonly bases: readonly BaseJson[];
 }
 
@@ -202,15 +202,15 @@ function dockerfileInputs(text: string, build: ComposeBuild): DockerfileInputs |
   );
   const globals = new BuildArgs(dockerfile, { style: 'buildkit', given, predefined: new Map() }).meta();
   const needed = neededStages(dockerfile, globals);
-  const steps = needed.flatMap((index) => (stages[index] as Stage).instructions);
-  if (steps.some(readsUnknown)) return undefined;
+  const instructions = needed.flatMap((index) => (stages[index] as Stage).instructions);
+  if (instructions.some(readsUnknown)) return undefined;
   const bases = needed.flatMap((index) => {
     const base = expandWord((stages[index] as Stage).base, globals, { escape: dockerfile.escape });
     return stages[stageByName(stages, base, index) ?? -1]?.name === base ? [] : base;
   });
-  const copied = steps.flatMap(sourcesOf).filter((from) => stageNamed(stages, from) === undefined);
+  const copied = instructions.flatMap(sourcesOf).filter((from) => stageNamed(stages, from) === undefined);
   const paths = contextPaths(dockerfile, needed);
-  const isPlain = !steps.some(mayMountContext) && !paths?.some((path) => /["'`\\]/.test(path));
+  const isPlain = !instructions.some(mayMountContext) && !paths?.some((path) => /["'`\\]/.test(path));
   const names = [...new Set([...bases, ...copied])].filter((name) => name !== 'scratch' && name !== '');
   return { names, paths: isPlain ? paths : undefined };
 }
@@ -227,14 +227,16 @@ function untilTarget(dockerfile: Dockerfile, target: string | undefined): Docker
 }
 
 /** A variable may stand for an address, and a trigger may read anything in the builds that start from its stage. */
-function readsUnknown(step: Instruction): boolean {
-  if (step.kind !== 'add' || step.checksum !== undefined) return step.kind === 'onbuild';
-  return step.sources.some(({ path, heredoc }) => !heredoc && (isRemote(path) || /^["'$]|^\w*\$/.test(path)));
+function readsUnknown(instruction: Instruction): boolean {
+  if (instruction.kind !== 'add' || instruction.checksum !== undefined) return instruction.kind === 'onbuild';
+  return instruction.sources.some(
+    ({ path, heredoc }) => !heredoc && (isRemote(path) || /^["'$]|^\w*\$/.test(path)),
+  );
 }
 
 /** `contextPaths` leaves out the mounts whose options are valid only after variables are replaced. */
-function mayMountContext(step: Instruction): boolean {
+function mayMountContext(instruction: Instruction): boolean {
   const isOther = (field: string): boolean => /^type=(cache|secret|ssh|tmpfs)$/.test(field);
-  const mounts = step.kind === 'run' ? step.mounts : [];
+  const mounts = instruction.kind === 'run' ? instruction.mounts : [];
   return mounts.some(({ fields, from }) => !from && !fields.some(isOther) && fields.join().includes('$'));
 }

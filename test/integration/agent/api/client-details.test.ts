@@ -116,11 +116,11 @@ test('inspect: returns the options of create unchanged', async (t) => {
   t.is(HostConfig.Runtime, 'runc');
 });
 
-test('build: the container of a failed step is kept with its files', async (t) => {
+test('build: the container of a failed instruction is kept with its files', async (t) => {
   const id = randomId(systemRandom);
   const [upper, work] = [join(lab.folder, 'step', 'upper'), join(lab.folder, 'step', 'work')];
   for (const folder of [upper, work]) mkdirSync(folder, { recursive: true });
-  const { exitCode } = await lab.engine.steps.run({
+  const { exitCode } = await lab.engine.instructions.run({
     ...{ id, upper, work, lowers: [join(lab.folder, 'busybox')], workdir: '/', user: '', network: 'none' },
     ...{
       style: 'classic',

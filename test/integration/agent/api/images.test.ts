@@ -124,7 +124,7 @@ test('build API: closing the connection cancels the build', async (t) => {
   const body = contextOf('FROM busybox\nRUN echo started; sleep 1000\n');
   const ended = new Promise<void>((resolve) => {
     const run = api.runner.run.bind(api.runner);
-    api.runner.run = (step) => run(step).finally(resolve);
+    api.runner.run = (request) => run(request).finally(resolve);
   });
   await api.ask('POST', '/build', {
     body,

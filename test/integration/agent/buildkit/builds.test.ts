@@ -13,7 +13,7 @@ import { folderWith, openBuildServer } from './build-server.ts';
 
 const PLAIN = ['buildx', 'build', '--progress=plain'];
 
-test('build: runs the steps and names the image; a second build uses the cache', async (t) => {
+test('build: runs the instructions and names the image; a second build uses the cache', async (t) => {
   const server = await openBuildServer(t);
   const folder = folderWith(t, {
     Dockerfile: 'FROM busybox AS base\nARG WHO\nCOPY src/ /src/\nRUN echo "hello $WHO" && cat /src/one.txt\n',
@@ -61,7 +61,7 @@ test('frontend: that of Docker is built in, others are refused on their line', a
   t.is((await server.docker([...PLAIN, '--build-arg=BUILDKIT_SYNTAX=dockerfile.v0', other])).code, 0);
 });
 
-test('secret: a step reads it, and the image has no file with it', async (t) => {
+test('secret: an instruction reads it, and the image has no file with it', async (t) => {
   const server = await openBuildServer(t);
   const folder = folderWith(t, {
     Dockerfile: 'FROM busybox\nRUN --mount=type=secret,id=token cat /run/secrets/token > /copy\n',
@@ -98,7 +98,7 @@ test('build without files of the context: the client sends none', async (t) => {
   t.notRegex(err, /load build context/);
 });
 
-test('ssh agent: a step that does not run as root can use it if the mount names its user', async (t) => {
+test('ssh agent: an instruction that does not run as root can use it if the mount names its user', async (t) => {
   const server = await openBuildServer(t);
   const agent = join(temporaryFolder(t), 'agent');
   const listener = createServer();

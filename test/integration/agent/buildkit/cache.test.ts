@@ -20,7 +20,7 @@ async function build(t: ExecutionContext, server: BuildServer, ...args: readonly
   return err;
 }
 
-test('du: lists steps and cache folders with size and use', async (t) => {
+test('du: lists instructions and cache folders with size and use', async (t) => {
   const server = await openBuildServer(t);
   await build(t, server, '-t', 'example/x');
   await build(t, server, '-t', 'example/x');
@@ -32,7 +32,7 @@ test('du: lists steps and cache folders with size and use', async (t) => {
   t.notRegex(filtered.out, /3B/);
 });
 
-test('prune: keeps steps that a named image contains, unless --all is given', async (t) => {
+test('prune: keeps instructions that a named image contains, unless --all is given', async (t) => {
   const server = await openBuildServer(t);
   await build(t, server, '-t', 'example/x');
   const pruned = await server.docker(['buildx', 'prune', '--force']);

@@ -49,7 +49,7 @@ async function build(server: BuildServer, files: readonly PeerFile[]): Promise<M
   return await post(server, 'remote=client-session&session=session-1&t=example/x');
 }
 
-/** Returns the names of the steps that the status reports as completed. A fast build sends it in one message. */
+/** Returns the names of the instructions that the status reports as completed. A fast build sends it in one message. */
 function completedSteps(answer: Messages): string[] {
   return answer
     .filter(({ id }) => id === 'moby.buildkit.trace')

@@ -21,9 +21,17 @@ test('build: the builder gets the Dockerfile, options and files, the client the 
     const folder = await request.sources.context(undefined);
     files.push(...readdirSync(folder, { recursive: true }).map(String).sort());
     t.is(readFileSync(join(folder, 'src/one.txt'), 'utf8'), 'one\n');
-    const step = { id: 0, text: 'RUN make', stage: undefined, number: 1, total: 1, inputs: [], line: 3 };
-    request.report.planned([step]);
-    const shown = await request.report.begin(step);
+    const instruction = {
+      id: 0,
+      text: 'RUN make',
+      stage: undefined,
+      number: 1,
+      total: 1,
+      inputs: [],
+      line: 3,
+    };
+    request.report.planned([instruction]);
+    const shown = await request.report.begin(instruction);
     await shown.output('stdout', 'made it\n');
     const image = images.store.find('busybox');
     await shown.completed(image);

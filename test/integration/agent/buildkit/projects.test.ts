@@ -43,7 +43,7 @@ async function succeeds(t: ExecutionContext, running: Promise<DockerAnswer>): Pr
   return err;
 }
 
-test('cached steps and cache mounts serve only their own project', async (t) => {
+test('cached instructions and cache mounts serve only their own project', async (t) => {
   const server = await openServer(t);
   const [shop, blog] = [await deployerOf(t, server, 'shop'), await deployerOf(t, server, 'blog')];
   const dockerfile = `${FROM}\nRUN --mount=type=cache,target=/c --mount=type=secret,id=s cat /run/secrets/s >> /c/s && cat /c/s > /seen`;
@@ -52,7 +52,7 @@ test('cached steps and cache mounts serve only their own project', async (t) => 
   await succeeds(t, blog.build(dockerfile, secretOf('of blog')));
   t.is(fileIn(server, server.store.find('shoal.internal/blog/web'), 'seen'), 'of blog');
   await succeeds(t, shop.build(dockerfile, secretOf('again')));
-  t.is(server.runner.steps.length, 2);
+  t.is(server.runner.requests.length, 2);
   // A short name means the project's own image.
   await succeeds(t, blog.build('FROM scratch\nCOPY --from=web /seen /copied'));
   t.is(fileIn(server, server.store.find('shoal.internal/blog/web'), 'copied'), 'of blog');
@@ -73,7 +73,7 @@ test("a deployer's build reads no image of others, and gets no privileges", asyn
     [/may not build the image busybox:latest/, FROM, '--tag=busybox'],
   ];
   for (const [message, ...args] of cases) t.regex((await shop.build(...args)).err, message);
-  t.deepEqual(server.runner.steps, []);
+  t.deepEqual(server.runner.requests, []);
   t.throws(() => server.store.find('shoal.internal/shop/web'), { code: 'NOT_FOUND' });
 });
 

@@ -53,11 +53,11 @@ test('source policy of the real client: the build is refused', async (t) => {
   t.regex(err, /source policies are not supported by this daemon/);
 });
 
-test('internal build: runs no step, because it gets no audit record', async (t) => {
+test('internal build: runs no instruction, because it gets no audit record', async (t) => {
   const server = await openBuildServer(t);
   const names = { tag: 'web', contextName: 'web', cacheNamespace: 'web' };
   const opts = { ...names, useCache: false, timeOf: undefined, timeoutMs: 60_000, isInternal: true };
   const { err } = await buildByApi(server.socket, { dockerfile: 'FROM busybox\nRUN true' }, opts);
   t.regex(err, /an internal build cannot run the steps/);
-  t.deepEqual(server.runner.steps, []);
+  t.deepEqual(server.runner.requests, []);
 });

@@ -58,7 +58,7 @@ function cachedSteps(output: string): string[] {
 
 const ALL = ['stage-1 2', 'stage-1 3', 'stage-1 4', 'tools 2'];
 
-test('type=registry: mode=max has the steps of all stages, mode=min those of the image', async (t) => {
+test('type=registry: mode=max has the instructions of all stages, mode=min those of the image', async (t) => {
   const { host, first, second, folder } = await openMachines(t);
   await build(t, first, '--cache-to', `type=registry,ref=${host}/cache:max,mode=max`, folder);
   await build(t, first, '--cache-to', `type=registry,ref=${host}/cache:min`, '-t', 'example/app', folder);
@@ -90,13 +90,13 @@ releaseTest(
     });
     const both = ['--platform', 'linux/amd64,linux/arm64'];
     await build(t, first, ...both, '--cache-to', 'type=inline', '--push', '-t', `${host}/app`, folder);
-    const steps = ['linux/amd64 2', 'linux/amd64 3', 'linux/arm64 2', 'linux/arm64 3'];
+    const instructions = ['linux/amd64 2', 'linux/amd64 3', 'linux/arm64 2', 'linux/arm64 3'];
     const cached = async (server: BuildServer): Promise<string[]> => {
       return cachedSteps(await build(t, server, ...both, '--cache-from', `${host}/app`, folder));
     };
-    t.deepEqual((await cached(second)).sort(), steps);
+    t.deepEqual((await cached(second)).sort(), instructions);
     await first.docker(['buildx', 'prune', '--all', '--force']);
-    t.deepEqual((await cached(first)).sort(), steps);
+    t.deepEqual((await cached(first)).sort(), instructions);
   },
 );
 
@@ -132,7 +132,7 @@ releaseTest('type=local: a folder of the client; a damaged one is ignored', asyn
   t.deepEqual(cachedSteps(await build(t, await openBuildServer(t), ...from)), []);
 });
 
-/** Writes a cache as BuildKit does: an index whose last entry describes the steps. */
+/** Writes a cache as BuildKit does: an index whose last entry describes the instructions. */
 function cacheOfBuildKit(t: ExecutionContext): string {
   const folder = temporaryFolder(t);
   const write = (mediaType: string, document: object): object => {
@@ -156,7 +156,7 @@ function cacheOfBuildKit(t: ExecutionContext): string {
 test('cache of another builder, or none: ignored; unsupported type: refused', async (t) => {
   const { host, first, folder } = await openMachines(t);
   const foreign = await build(t, first, '--cache-from', `type=local,src=${cacheOfBuildKit(t)}`, folder);
-  // buildx may exit while it prints its summary of the warnings, so only the step's line is certain.
+  // buildx may exit while it prints its summary of the warnings, so only the instruction's line is certain.
   t.regex(foreign, /WARN: build cache .* was written by another builder: ignored/);
   const missing = await build(t, first, '--cache-from', `${host}/none`, folder);
   t.regex(missing, /importing cache manifest from .*none\n#\d+ ERROR/);

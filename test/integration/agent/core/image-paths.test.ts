@@ -13,8 +13,8 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import test from 'ava';
 import type { HostConfig } from '#agent/core/containers/container-types.ts';
+import type { RunRequest } from '#agent/core/containers/instructions/instruction-runner.ts';
 import type { MountPoint } from '#agent/core/containers/record.ts';
-import type { RunStep } from '#agent/core/containers/steps/step-runner.ts';
 import type { MemoryInputs } from '#agent/core/engine.ts';
 import type { ContainerConfig } from '#agent/core/image/container-config.ts';
 import { randomId } from '#agent/core/names.ts';
@@ -97,12 +97,16 @@ class Scene {
     return [...new Set(describeTree(this.outside)).symmetricDifference(new Set(this.#before))];
   }
 
-  /** Runs a build step; returns its output and the paths of its layer. */
-  async step(Image: string, line: string, more: Partial<RunStep>): Promise<{ out: string; made: string[] }> {
+  /** Runs a build instruction; returns its output and the paths of its layer. */
+  async instruction(
+    Image: string,
+    line: string,
+    more: Partial<RunRequest>,
+  ): Promise<{ out: string; made: string[] }> {
     const [upper, work] = [mkdtempSync(join(this.folder, 'upper-')), mkdtempSync(join(this.folder, 'work-'))];
     chmodSync(upper, 0o755);
     let out = '';
-    await lab.engine.steps.run({
+    await lab.engine.instructions.run({
       ...{ id: randomId(systemRandom), lowers: lab.images.layers(Image), upper, work, style: 'classic' },
       ...{ args: ['/bin/sh', '-c', line], env: ['PATH=/bin'], workdir: '/', user: '', network: 'none' },
       ...{ host: {}, mounts: [], files: [], sockets: [], signal: timeLimit() },
@@ -114,8 +118,8 @@ class Scene {
     return { out, made: readdirSync(upper, { recursive: true, encoding: 'utf8' }) };
   }
 
-  /** Returns a build step's mount of a new folder with these files. */
-  stepMount(destination: string, files: readonly Planted[] = []): MountPoint {
+  /** Returns a build instruction's mount of a new folder with these files. */
+  instructionMount(destination: string, files: readonly Planted[] = []): MountPoint {
     return { type: 'bind', source: this.layer(files), destination, mode: '', rw: true, propagation: '' };
   }
 }
@@ -143,7 +147,7 @@ test('image with links, files or nothing at the paths of every container: it run
       t.deepEqual(await lab.said(id), { out: 'intact\n/proc/mounts\n1\n/.dockerenv\n', err: '' }, kind);
       t.deepEqual(await lab.engine.files.changes(id), [], kind);
       for (const style of ['classic', 'buildkit'] as const)
-        t.deepEqual(await scene.step(Image, CHECK, { style }), { out: 'intact\n', made: [] }, kind);
+        t.deepEqual(await scene.instruction(Image, CHECK, { style }), { out: 'intact\n', made: [] }, kind);
     }
   }
   t.deepEqual(scene.changes(), []);
@@ -165,9 +169,11 @@ test('init layer: /etc keeps the owner, mode and files of the image, also in an 
   );
 });
 
-test('/etc/mtab lists the mounts in a container, and is absent in a step of BuildKit', async (t) => {
+test('/etc/mtab lists the mounts in a container, and is absent in an instruction of BuildKit', async (t) => {
   t.is((await lab.shell('grep -c " /proc proc " /etc/mtab')).out, '1\n');
-  const { out } = await new Scene().step('busybox', 'test -L /etc/mtab || echo none', { style: 'buildkit' });
+  const { out } = await new Scene().instruction('busybox', 'test -L /etc/mtab || echo none', {
+    style: 'buildkit',
+  });
   t.is(out, 'none\n');
 });
 
@@ -188,7 +194,7 @@ test('docker cp into a stopped container: cannot write or delete in a read-only 
   t.deepEqual(scene.changes(), []);
 });
 
-test('volume of an image or mount of a build step: never takes the place of /dev, /proc or the root', async (t) => {
+test('volume of an image or mount of a build instruction: never takes the place of /dev, /proc or the root', async (t) => {
   const scene = new Scene();
   const inDev: Planted[] = [['console', 'link to nothing']];
   const devices = scene.layer([['dev/console', 'link to nothing']]);
@@ -199,8 +205,12 @@ test('volume of an image or mount of a build step: never takes the place of /dev
   }
   for (const place of ['/dev', '/dev/pts', '/proc/sys', '/sys/fs/cgroup/new']) {
     await t.throwsAsync(lab.run({ Volumes: { [place]: {} } }), { message }, place);
-    const mounts = [scene.stepMount(place, inDev)];
-    await t.throwsAsync(scene.step('busybox', 'true', { style: 'buildkit', mounts }), { message }, place);
+    const mounts = [scene.instructionMount(place, inDev)];
+    await t.throwsAsync(
+      scene.instruction('busybox', 'true', { style: 'buildkit', mounts }),
+      { message },
+      place,
+    );
   }
   await t.throwsAsync(
     lab.run({ Image: scene.image(devices), Tty: true }, { Tmpfs: { '/dev': 'tmpcopyup' } }),
@@ -283,7 +293,7 @@ function everything(scene: Scene, hasTty: boolean): [Partial<ContainerConfig>, H
   return [config, hostConfig, { files, serveSocket: () => Promise.resolve() }];
 }
 
-test('property: no start, restart, exec or build step changes anything outside the root', async (t) => {
+test('property: no start, restart, exec or build instruction changes anything outside the root', async (t) => {
   const { containers } = lab.engine;
   const outputs: string[] = [];
   const refused = (): undefined => undefined;
@@ -308,10 +318,12 @@ test('property: no start, restart, exec or build step changes anything outside t
       await copyInto(id, scene.layer(copied)).catch(refused);
       said.push(await start());
       await containers.remove(id, { force: true, volumes: true });
-      const mounts = [scene.stepMount('/volume', copied), scene.stepMount('/volume/inner')];
+      const mounts = [scene.instructionMount('/volume', copied), scene.instructionMount('/volume/inner')];
       const sandbox = { style: 'buildkit', mounts, files: inputs.files ?? [], user: '1' } as const;
       for (const more of [{}, sandbox])
-        said.push((await scene.step(Image, CHECK, { workdir: '/app/here', ...more }).catch(refused))?.out);
+        said.push(
+          (await scene.instruction(Image, CHECK, { workdir: '/app/here', ...more }).catch(refused))?.out,
+        );
       const ran = said.filter((out) => out !== undefined);
       outputs.push(...ran);
       // Without the assertions of ava, so that fast-check can shrink a failure.

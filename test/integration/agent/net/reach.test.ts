@@ -198,10 +198,10 @@ test.serial(
 );
 
 test.serial(
-  'previews and build steps reach no port of any node but DNS, routes and their grants',
+  'previews and build instructions reach no port of any node but DNS, routes and their grants',
   async (t) => {
     const reach = { nodePorts: [] };
-    const [preview, step] = [
+    const [preview, instruction] = [
       await onOverlay('preview', 1, '10.0.1.13', reach),
       await onBridge('step', { reach }),
     ];
@@ -209,7 +209,7 @@ test.serial(
     const nodes6 = [1, 2].map(lanAddress6);
     for (const [from, hosts] of [
       [preview, nodes],
-      [step, [...nodes, ...nodes6, '172.17.0.1', 'fd17::1']],
+      [instruction, [...nodes, ...nodes6, '172.17.0.1', 'fd17::1']],
     ] as const) {
       for (const port of [PORTS.ofNode, PORTS.published, PORTS.ofHost])
         t.deepEqual(new Set(await ask(from, hosts, port)), new Set([REFUSED]), `port ${port}`);
@@ -225,9 +225,13 @@ test.serial(
     const granted = await onBridge('step', { reach, buildProject: 'shop' });
     t.deepEqual(await ask(granted, [...nodes, ...nodes6], PORTS.ofNode), ['node', 'node', 'node', 'node']);
 
-    topology.run(step.sandbox.netnsPath, 'ip addr add 172.17.9.9/16 dev eth0');
+    topology.run(instruction.sandbox.netnsPath, 'ip addr add 172.17.9.9/16 dev eth0');
     const other = { localAddress: '172.17.9.9', timeoutMs: 300 };
-    t.deepEqual(await ask(step, nodes, PORTS.ofNode, other), [SILENCE, SILENCE], 'nor from another address');
+    t.deepEqual(
+      await ask(instruction, nodes, PORTS.ofNode, other),
+      [SILENCE, SILENCE],
+      'nor from another address',
+    );
   },
 );
 

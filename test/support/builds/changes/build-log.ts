@@ -12,7 +12,7 @@ const BUILDKIT_STEP = /^#(\d+) \[(?:\S+\/\S+ )?(?:(\S+) )? *(\d+)\/\d+\] (?!FROM
 const CLASSIC_STEP = /^Step (\d+)\/\d+ : (?!FROM\s)(.*)\n([\s\S]*?)(?=^Step \d|^Successfully built)/gim;
 /** `WORKDIR /` changes no files, so it has no result to cache. */
 const MAYBE_ROOT = /^(ONBUILD )?WORKDIR\s+([./]+|.*\$.*)\s*$/i;
-const FILE_STEPS: readonly string[] = ['run', 'copy', 'add', 'workdir'];
+const FILE_INSTRUCTIONS: readonly string[] = ['run', 'copy', 'add', 'workdir'];
 
 /** Returns the steps of a successful build that a cache can hold. */
 export function stepsIn(log: string, parts: readonly Part[], isClassic = false): LoggedStep[] {
@@ -37,7 +37,7 @@ function buildkitSteps(log: string, parts: readonly Part[]): LoggedStep[] {
   const steps = [...log.matchAll(BUILDKIT_STEP)].map(([, vertex, label, number, title = '']) => {
     const named = parts.find(({ stage, stageName }) => label === (stageName ?? `stage-${stage}`));
     const stage = (named ?? parts.at(-1))?.stage;
-    const shown = parts.filter((part) => part.stage === stage && FILE_STEPS.includes(part.kind));
+    const shown = parts.filter((part) => part.stage === stage && FILE_INSTRUCTIONS.includes(part.kind));
     return { part: shown[Number(number) - 2], title, isCached: log.includes(`\n#${vertex} CACHED`) };
   });
   return steps.filter(({ title }) => !MAYBE_ROOT.test(title));

@@ -7,7 +7,7 @@ export interface Change {
   readonly name: string;
   /** Returns the changed case; an equal one if the change concerns a part that the case lacks. */
   apply(given: BuildCase): BuildCase;
-  /** Returns those `parts` of the changed case that the change of `given` cannot affect. Their steps must be cached. */
+  /** Returns those `parts` of the changed case that the change of `given` cannot affect. Their instructions must be cached. */
   unaffected(parts: readonly Part[], given: BuildCase): readonly Part[];
   /** The result equals that of the unchanged case, whatever a build without a cache gives. An `image` also keeps its id. */
   readonly keeps?: 'files' | 'image';

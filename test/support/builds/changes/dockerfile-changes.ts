@@ -52,7 +52,7 @@ const BUILDKIT_RULES: readonly Rule[] = [
   ['run', /(?<=--mount=\S*(target|dst|destination|id)=[^\s,]+)(?=[\s,])/g, 'x'],
 ];
 
-/** Instructions whose effect later steps show. */
+/** Instructions whose effect later ones show. */
 const INSERTED = [
   ...[
     'USER 55',

@@ -2,7 +2,7 @@ import type { BuildCase } from '../build-case.ts';
 import { ALL, before, type Change, type ChangeMaker } from './change.ts';
 import { type Part, readsFiles, replacing } from './outline.ts';
 
-/* Changes that leave steps cached, also those after the changed place. */
+/* Changes that leave instructions cached, also those after the changed place. */
 
 /** A name that `prepared` adds to the ignore files of every case. */
 export const IGNORED_NAME = 'ignored.log';
@@ -45,7 +45,7 @@ export const changeNothing: ChangeMaker = (choose, _given, parts) => {
   );
 };
 
-/** Returns a change that BuildKit leaves out of the keys on purpose. Steps may show it when they are executed. */
+/** Returns a change that BuildKit leaves out of the keys on purpose. Instructions may show it when they are executed. */
 export const changeUnkeyed: ChangeMaker = (choose, { isClassic, secrets = {} }) => {
   if (isClassic) return undefined;
   const ids = Object.keys(secrets);

@@ -3,7 +3,7 @@ import { ALL, before, type ChangeMaker, NONE } from './change.ts';
 
 /* Changes of the client's options. */
 
-/** Options that the steps of generated builds may show. The classic builder leaves them out of its keys. */
+/** Options that the instructions of generated builds may show. The classic builder leaves them out of its keys. */
 const BUILDKIT_FLAGS = [
   ...['--shm-size=4m', '--ulimit=nofile=256:512', '--add-host=other:192.0.2.2'],
   '--build-arg=BUILDKIT_SANDBOX_HOSTNAME=other',
@@ -11,7 +11,7 @@ const BUILDKIT_FLAGS = [
 
 export const changeBuildArg: ChangeMaker = (choose, { buildArgs = {}, dockerfile }) => {
   const declared = [...dockerfile.matchAll(/\bARG\s+(\w+)/gi)].map(([, name = '']) => name);
-  // A proxy argument also reaches the steps before its declaration, whose keys do not cover it.
+  // A proxy argument also reaches the instructions before its declaration, whose keys do not cover it.
   const names = [...declared, ...Object.keys(buildArgs), 'B'].filter((name) => !/_proxy$/i.test(name));
   const name = choose.oneOf(names);
   const value = choose.oneOf(name.startsWith('IMAGE') ? ['busybox', 'linked'] : ['new', '', '9', undefined]);
@@ -54,7 +54,7 @@ export const changeTarget: ChangeMaker = (choose, { dockerfile, labels }, parts)
   const names = parts.flatMap(({ stageName }) => stageName ?? []);
   if (names.length === 0) return undefined;
   const target = choose.oneOf(names);
-  // The classic builder adds the labels to the target as steps.
+  // The classic builder adds the labels to the target as instructions.
   const unaffected = dockerfile.includes('TARGETSTAGE') || labels ? NONE : ALL;
   return { name: `target ${target}`, apply: (given) => ({ ...given, target }), unaffected };
 };

@@ -24,7 +24,7 @@ export interface Draft {
   readonly isClassic: boolean;
   /** Whether features may be used that BuildKit 0.13 lacks. */
   readonly isNewer: boolean;
-  /** Whether steps may show what earlier steps have left in cache mounts. */
+  /** Whether instructions may show what earlier instructions have left in cache mounts. */
   readonly readsCacheMounts: boolean;
   /** The Dockerfile's escape character. */
   readonly escape: string;

@@ -13,7 +13,7 @@ import { VARIABLES } from './words.ts';
 export interface GeneratorOpts {
   /** Generates for the classic builder, with the part of the language that it knows. */
   readonly isClassic?: boolean;
-  /** Leaves out steps that see what other steps wrote to a cache mount: their result depends on which steps were cached. */
+  /** Leaves out instructions that see what other instructions wrote to a cache mount: their result depends on which instructions were cached. */
   readonly isolatesCacheMounts?: boolean;
 }
 
@@ -156,7 +156,7 @@ function clientOptions(draft: Draft): Pick<BuildCase, 'labels' | 'target' | 'out
     choose.word(`${VARIABLES} ${VARIABLES} HTTP_PROXY no_proxy UNUSED`),
   ))
     draft.buildArgs[name] = choose.oneOf(values);
-  // A network for each step costs more than the rest of a build.
+  // A network for each instruction costs more than the rest of a build.
   if (choose.chance(0.95)) draft.flags.add('--network=none');
   const named = stages.filter(({ name }) => !/^\d/.test(name));
   if (named.length > 0 && choose.chance(ifBuildkit(draft, 0.04)))

@@ -7,13 +7,13 @@ export interface Mount {
   /** Options such as `target=/a` and `rw`, without the type. */
   readonly options: readonly string[];
   readonly type: string;
-  /** Paths that the step should describe. */
+  /** Paths that the instruction should describe. */
   readonly shown: readonly string[];
   /** A command that prints more about the mount. */
   readonly command?: string;
 }
 
-/** Returns the mounts of one step. */
+/** Returns the mounts of one instruction. */
 export function mounts(draft: Draft, stage: Stage): Mount[] {
   const { choose } = draft;
   if (choose.chance(0.08)) return lockedCaches(draft);
@@ -97,7 +97,7 @@ function bind(draft: Draft): Mount {
 
 function cache(draft: Draft, stage: Stage): Mount {
   const { choose } = draft;
-  // Stages run in any order, so only steps of one stage may see each other's files.
+  // Stages run in any order, so only instructions of one stage may see each other's files.
   const isShared = draft.readsCacheMounts && choose.chance(0.5);
   const name = isShared ? `of-${stage.name}` : `c${draft.nextNumber()}`;
   const hasId = choose.chance(0.5);

@@ -2,7 +2,7 @@ import { type Draft, ifBuildkit, ifNewer, type Stage } from './draft.ts';
 import { mountFlag, mounts } from './mounts.ts';
 import { heredoc, textLines } from './words.ts';
 
-/* RUN. Each step writes what it sees into a file below /tmp, mostly with the program `see` of the base images. */
+/* RUN. Each instruction writes what it sees into a file below /tmp, mostly with the program `see` of the base images. */
 
 /** Commands of root that change the files of the base image. */
 const CHANGES = [

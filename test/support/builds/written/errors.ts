@@ -2,7 +2,7 @@ import type { BuildCases } from '../build-case.ts';
 
 const FILES = { one: '1', two: '2' };
 
-/** Dockerfiles that fail: their syntax is wrong, or a step is impossible. */
+/** Dockerfiles that fail: their syntax is wrong, or an instruction is impossible. */
 export const ERRORS: BuildCases = {
   empty: { dockerfile: '' },
   'comments only': { dockerfile: '# nothing\n' },

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { StepFailed } from '#agent/core/build/output.ts';
+import { InstructionFailed } from '#agent/core/build/output.ts';
 import { makeImage, tarOf } from '../image/support.ts';
 import { buildOf, contextOf, fileIn, Lines, leftovers, openBench } from './support.ts';
 
@@ -79,14 +79,14 @@ test('build: the image has a manifest that other nodes and tools can read', asyn
   t.true(readdirSync(join(bundle, 'rootfs')).includes('new'));
 });
 
-test('build cache: unchanged steps are reused; a changed step and all later ones run again', async (t) => {
+test('build cache: unchanged instructions are reused; a changed instruction and all later ones run again', async (t) => {
   const bench = await openBench(t);
   const dockerfile = 'FROM busybox\nENV A=1\nCOPY file /\nRUN cat /file > /copy\nWORKDIR /new\nCMD x\n';
   const first = await buildOf(bench, contextOf(dockerfile, { file: 'one' }));
   const again = await buildOf(bench, contextOf(dockerfile, { file: 'one' }));
   t.is(again.image.id, first.image.id);
   t.deepEqual(again.out.lines().filter((line) => line === ' ---> Using cache').length, 5);
-  t.is(bench.runner.steps.length, 1);
+  t.is(bench.runner.requests.length, 1);
   const changed = await buildOf(bench, contextOf(dockerfile, { file: 'two' }));
   t.deepEqual(changed.out.lines().filter((line) => line === ' ---> Using cache').length, 1);
   t.is(fileIn(bench, changed.image, 'copy'), 'two');
@@ -109,7 +109,7 @@ test('build cache: unchanged steps are reused; a changed step and all later ones
   t.false(fresh.out.said.includes('Using cache'));
 });
 
-test('build cache: a build continues after the last successful step of a failed one', async (t) => {
+test('build cache: a build continues after the last successful instruction of a failed one', async (t) => {
   const bench = await openBench(t);
   await t.throwsAsync(buildOf(bench, contextOf('FROM busybox\nRUN echo 1 > /1\nRUN false\n')));
   const { out } = await buildOf(bench, contextOf('FROM busybox\nRUN echo 1 > /1\nRUN true\n'));
@@ -126,7 +126,7 @@ test("RUN: a failing command ends the build with its exit code and Docker's mess
     { tags: ['app'] },
     { out },
   );
-  const error = (await t.throwsAsync(failing, { instanceOf: StepFailed })) as StepFailed;
+  const error = (await t.throwsAsync(failing, { instanceOf: InstructionFailed })) as InstructionFailed;
   t.is(error.message, "The command '/bin/sh -c echo oops >&2; exit 7' returned a non-zero code: 7");
   t.is(error.exitCode, 7);
   t.is(out.errors, 'oops\n');

@@ -4,10 +4,10 @@ import { saveImages } from '#agent/core/image/archives/save.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
 import { type Bench, buildOf, contextOf, openBench } from './support.ts';
 
-const STEPS = ['FROM busybox', 'ENV A=1', 'COPY f /f', 'RUN cat /f > /g', 'LABEL end=1'];
+const INSTRUCTIONS = ['FROM busybox', 'ENV A=1', 'COPY f /f', 'RUN cat /f > /g', 'LABEL end=1'];
 
-function context(content: string, steps = STEPS): Buffer {
-  return contextOf(steps.join('\n'), { f: content });
+function context(content: string, instructions = INSTRUCTIONS): Buffer {
+  return contextOf(instructions.join('\n'), { f: content });
 }
 
 /** Copies images to another node. The intermediate images of their build stay behind. */
@@ -19,7 +19,7 @@ function cachedSteps(output: string): number {
   return output.match(/Using cache/g)?.length ?? 0;
 }
 
-test('cache-from: steps of an image built elsewhere are reused', async (t) => {
+test('cache-from: instructions of an image built elsewhere are reused', async (t) => {
   const [one, two] = [await openBench(t), await openBench(t)];
   const built = await buildOf(one, context('x'), { tags: ['app:1'] });
   await bring(one, two, 'busybox', 'app:1');
@@ -28,19 +28,19 @@ test('cache-from: steps of an image built elsewhere are reused', async (t) => {
   t.is(cachedSteps(again.out.said), 4);
 });
 
-test('cache-from: steps before a changed one are reused, those after it run again', async (t) => {
+test('cache-from: instructions before a changed one are reused, those after it run again', async (t) => {
   const [one, two] = [await openBench(t), await openBench(t)];
   await buildOf(one, context('x'), { tags: ['app:1'] });
   await bring(one, two, 'busybox', 'app:1');
   const changed = await buildOf(two, context('y'), { cacheFrom: ['app:1'] });
   t.is(cachedSteps(changed.out.said), 1);
-  const longer = await buildOf(two, context('x', [...STEPS, 'RUN true']), { cacheFrom: ['app:1'] });
+  const longer = await buildOf(two, context('x', [...INSTRUCTIONS, 'RUN true']), { cacheFrom: ['app:1'] });
   t.is(cachedSteps(longer.out.said), 4);
-  const next = await buildOf(two, context('x', [...STEPS, 'RUN true']));
+  const next = await buildOf(two, context('x', [...INSTRUCTIONS, 'RUN true']));
   t.is(cachedSteps(next.out.said), 5, 'steps reused from another node are in the local cache');
 });
 
-test('cache-from: steps built only on this node are not reused if images are named', async (t) => {
+test('cache-from: instructions built only on this node are not reused if images are named', async (t) => {
   const bench = await openBench(t);
   const first = await buildOf(bench, context('x'), { tags: ['app:1'] });
   await buildOf(bench, context('y'), { tags: ['other:1'] });
@@ -51,7 +51,7 @@ test('cache-from: steps built only on this node are not reused if images are nam
   t.is(same.image.id, first.image.id);
 });
 
-test('cache-from: if none of the named images exists, no cached step is used', async (t) => {
+test('cache-from: if none of the named images exists, no cached instruction is used', async (t) => {
   const bench = await openBench(t);
   await buildOf(bench, context('x'), { tags: ['app:1'] });
   const built = await buildOf(bench, context('x'), { cacheFrom: ['nowhere:1'] });

@@ -111,7 +111,7 @@ test('COPY of a folder: merges with the destination, and the archive has the fil
   );
 });
 
-test('COPY of 1,000 files: the layer has the same files, whether or not a later step of the build needs them', async (t) => {
+test('COPY of 1,000 files: the layer has the same files, whether or not a later instruction of the build needs them', async (t) => {
   const folders = ['dir', ...Array.from({ length: 10 }, (_, at) => `dir/${at}`), 'dir/deep'];
   const entries = folders.map((name) => [name, { name, type: 'directory', mode: 0o750 }] as const);
   const many = Array.from({ length: 1000 }, (_, at) => [`dir/${at % 10}/file${at}`, `${at}`.repeat(at)]);

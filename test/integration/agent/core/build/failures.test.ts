@@ -123,9 +123,9 @@ test('prune: images that a running build uses are kept', async (t) => {
   const bench = await openBench(t);
   const { pruneImages } = await import('#agent/core/image/prune.ts');
   const { run } = bench.runner;
-  bench.runner.run = async (step) => {
+  bench.runner.run = async (request) => {
     await pruneImages(bench.store, new Map());
-    return await run.call(bench.runner, step);
+    return await run.call(bench.runner, request);
   };
   const { image } = await buildOf(
     bench,
@@ -135,7 +135,7 @@ test('prune: images that a running build uses are kept', async (t) => {
   t.is(fileIn(bench, image, '3'), '3\n');
 });
 
-test('build: the error of a step that is killed for memory names its limit and a remedy', async (t) => {
+test('build: the error of an instruction that is killed for memory names its limit and a remedy', async (t) => {
   const bench = await openBench(t);
   const outOfMemory = { limitBytes: 400_000_000, swapBytes: 1e9, isRequested: false };
   bench.runner.run = () => Promise.resolve({ exitCode: 137, outOfMemory });

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { solve } from '#agent/core/build/builder.ts';
-import { StepResults } from '#agent/core/build/step-results.ts';
+import { InstructionResults } from '#agent/core/build/instruction-results.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
 import { listImages } from '#agent/core/image/list.ts';
 import { runtimeFailure } from '#agent/core/linux/processes/runtime-failure.ts';
@@ -62,7 +62,7 @@ COPY --from=two / /two
 `;
   const report = new Events();
   const { signal } = new AbortController();
-  using results = new StepResults(bench.modules.cache);
+  using results = new InstructionResults(bench.modules.cache);
   const request = { text: meets, options: DEFAULTS, sources: sourcesOf(t), report, signal, results };
   const error = await t.throwsAsync(solve(request, bench.modules));
   t.is(error?.message, 'process "/bin/sh -c echo two; exit 3" did not complete successfully: exit code: 3');
@@ -76,7 +76,7 @@ test('solve: a scratch image with a configuration alone is valid, and so is one 
   t.deepEqual((await solved(bench, 'FROM scratch', sourcesOf(t))).image?.config.rootfs.diff_ids, []);
 });
 
-test('RUN --mount: cache, bind, tmpfs and secret mounts are there for one step and leave no content', async (t) => {
+test('RUN --mount: cache, bind, tmpfs and secret mounts are there for one instruction and leave no content', async (t) => {
   const bench = await openBench(t);
   const text = `FROM busybox AS tools
 RUN echo tool > /tool
@@ -134,7 +134,7 @@ test('automatic collection: empties the cache after builds, and leaves running o
   t.deepEqual(await bench.modules.cache.records(), []);
 });
 
-test('solve: the error says why the node could not start a step', async (t) => {
+test('solve: the error says why the node could not start an instruction', async (t) => {
   const bench = await openBench(t);
   bench.runner.run = () => Promise.reject(runtimeFailure('create', 'cannot create the cgroup', 'sh'));
   await t.throwsAsync(solved(bench, 'FROM busybox\nRUN true', sourcesOf(t)), {

@@ -4,8 +4,8 @@ import type { ExecutionContext } from 'ava';
 import type { BuildOptions } from '#agent/core/build/build.ts';
 import type { BuildSources } from '#agent/core/build/build-sources.ts';
 import { solve } from '#agent/core/build/builder.ts';
-import type { BuildReport, BuildStep } from '#agent/core/build/report.ts';
-import { StepResults } from '#agent/core/build/step-results.ts';
+import { InstructionResults } from '#agent/core/build/instruction-results.ts';
+import type { BuildReport, PlannedInstruction } from '#agent/core/build/report.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
 import { temporaryFolder } from '../image/support.ts';
 import { type Bench, DEFAULTS } from './support.ts';
@@ -15,11 +15,11 @@ export class Events implements BuildReport {
   readonly lines: string[] = [];
   readonly warnings: string[] = [];
 
-  planned(steps: readonly BuildStep[]): void {
-    this.lines.push(`planned ${steps.length}`);
+  planned(instructions: readonly PlannedInstruction[]): void {
+    this.lines.push(`planned ${instructions.length}`);
   }
 
-  begin({ text }: BuildStep): ReturnType<BuildReport['begin']> {
+  begin({ text }: PlannedInstruction): ReturnType<BuildReport['begin']> {
     const log = (event: string) => async (): Promise<void> => void this.lines.push(`${event} ${text}`);
     const output = async (_stream: string, data: string): Promise<void> => {
       this.lines.push(`output ${data.trim()}`);
@@ -58,7 +58,7 @@ export async function solved(
 ): Promise<{ image: StoredImage | undefined; report: Events }> {
   const report = new Events();
   const { signal } = new AbortController();
-  using results = new StepResults(bench.modules.cache);
+  using results = new InstructionResults(bench.modules.cache);
   const request = { text, options: { ...DEFAULTS, ...options }, sources, report, signal, results };
   const image = await solve(request, bench.modules);
   if (image) await bench.store.show(image);

@@ -9,8 +9,12 @@ import { BuildCache } from '#agent/core/build/cache/build-cache.ts';
 import { CacheFolders } from '#agent/core/build/cache/folders.ts';
 import type { CacheRule } from '#agent/core/build/cache/records.ts';
 import type { BuildOutput } from '#agent/core/build/output.ts';
+import type {
+  InstructionResult,
+  InstructionRunner,
+  RunRequest,
+} from '#agent/core/containers/instructions/instruction-runner.ts';
 import { setAttributes, writeMemoryFiles } from '#agent/core/containers/memory-files.ts';
-import type { RunStep, StepResult, StepRunner } from '#agent/core/containers/steps/step-runner.ts';
 import { accountsIn } from '#agent/core/files/accounts.ts';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
@@ -42,36 +46,36 @@ const CAPABILITIES = [
 const hierarchies = holdHybridCgroups();
 process.once('exit', () => hierarchies[Symbol.dispose]());
 
-/** Runs build steps directly with crun, in a temporary folder. */
-export class CrunRunner implements StepRunner {
+/** Runs build instructions directly with crun, in a temporary folder. */
+export class CrunRunner implements InstructionRunner {
   readonly #root: string;
-  readonly steps: RunStep[] = [];
+  readonly requests: RunRequest[] = [];
 
   constructor(t: ExecutionContext) {
     this.#root = temporaryFolder(t);
   }
 
-  async run(step: RunStep): Promise<StepResult> {
+  async run(request: RunRequest): Promise<InstructionResult> {
     fixHybridCgroups();
-    this.steps.push(step);
-    const id = `shoal-test-${step.id.slice(0, 12)}`;
+    this.requests.push(request);
+    const id = `shoal-test-${request.id.slice(0, 12)}`;
     const bundle = join(this.#root, id);
     const rootfs = join(bundle, 'rootfs');
     mkdirSync(rootfs, { recursive: true });
-    // Mount points for crun are in a separate layer, so that they do not count as changes of the step.
+    // Mount points for crun are in a separate layer, so that they do not count as changes of the instruction.
     const init = join(this.#root, 'init');
     for (const name of ['dev', 'proc']) mkdirSync(join(init, name), { recursive: true });
-    mountOverlay({ lowers: [init, ...step.lowers], writable: step }, rootfs);
+    mountOverlay({ lowers: [init, ...request.lowers], writable: request }, rootfs);
     try {
-      mkdirSync(join(rootfs, step.workdir), { recursive: true });
-      for (const socket of step.sockets) setAttributes(socket.path, socket, undefined);
-      const config = configOf(step, rootfs, writeMemoryFiles(bundle, step.files, undefined));
+      mkdirSync(join(rootfs, request.workdir), { recursive: true });
+      for (const socket of request.sockets) setAttributes(socket.path, socket, undefined);
+      const config = configOf(request, rootfs, writeMemoryFiles(bundle, request.files, undefined));
       writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
       const crun = [`--root=${this.#root}/crun`, '--cgroup-manager=disabled'];
       const kill = (): void => void spawn('crun', [...crun, 'delete', '--force', id], { stdio: 'ignore' });
       return await finished(
         spawn('crun', [...crun, 'run', '--bundle', bundle, id], { stdio: 'pipe' }),
-        step,
+        request,
         kill,
       );
     } finally {
@@ -81,23 +85,23 @@ export class CrunRunner implements StepRunner {
   }
 }
 
-function configOf(step: RunStep, rootfs: string, files: readonly OciMount[]): object {
-  const { home: _home, ...user } = resolveUser(step.user, [], accountsIn(rootfs));
+function configOf(request: RunRequest, rootfs: string, files: readonly OciMount[]): object {
+  const { home: _home, ...user } = resolveUser(request.user, [], accountsIn(rootfs));
   return {
     ociVersion: '1.0.2',
     process: {
       user,
-      args: step.args,
-      env: step.env,
-      cwd: step.workdir,
+      args: request.args,
+      env: request.env,
+      cwd: request.workdir,
       capabilities: { bounding: CAPABILITIES, effective: CAPABILITIES, permitted: CAPABILITIES },
     },
     root: { path: rootfs },
-    hostname: step.id.slice(0, 12),
+    hostname: request.id.slice(0, 12),
     mounts: [
       { destination: '/proc', type: 'proc', source: 'proc' },
       { destination: '/dev', type: 'tmpfs', source: 'tmpfs', options: ['nosuid', 'mode=755'] },
-      ...step.mounts.map(({ type, source, destination, rw }) =>
+      ...request.mounts.map(({ type, source, destination, rw }) =>
         type === 'tmpfs'
           ? { destination, type, source: 'tmpfs' }
           : { destination, type, source, options: ['rbind', rw ? 'rw' : 'ro'] },
@@ -110,19 +114,19 @@ function configOf(step: RunStep, rootfs: string, files: readonly OciMount[]): ob
 
 async function finished(
   child: ChildProcessWithoutNullStreams,
-  step: RunStep,
+  request: RunRequest,
   kill: () => void,
-): Promise<StepResult> {
-  step.signal.addEventListener('abort', kill, { once: true });
+): Promise<InstructionResult> {
+  request.signal.addEventListener('abort', kill, { once: true });
   child.stdin.end();
   const exited = once(child, 'exit');
   const pump = async (stream: 'stdout' | 'stderr'): Promise<void> => {
-    for await (const data of child[stream]) await step.output(stream, data as Buffer);
+    for await (const data of child[stream]) await request.output(stream, data as Buffer);
   };
   await Promise.all([pump('stdout'), pump('stderr')]);
   const [code] = (await exited) as [number | null];
-  step.signal.removeEventListener('abort', kill);
-  step.signal.throwIfAborted();
+  request.signal.removeEventListener('abort', kill);
+  request.signal.throwIfAborted();
   return { exitCode: code ?? 137 };
 }
 

@@ -94,7 +94,7 @@ test('pack: a file that is replaced by a link meanwhile is not read', (t) => {
   });
 });
 
-test('mount points of a build step: none is removed through a link that the step made', (t) => {
+test('mount points of a build instruction: none is removed through a link that the instruction made', (t) => {
   const { root, outside } = folders(t);
   mkdirSync(join(outside, 'cache'));
   mkdirSync(join(root, 'own'));

@@ -5,7 +5,7 @@ import { KeptImages } from '#agent/core/image/cluster/kept-images.ts';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
 import { MEDIA_TYPES } from '#agent/core/image/oci.ts';
-import { pruneClassicSteps, pruneImages } from '#agent/core/image/prune.ts';
+import { pruneClassicInstructions, pruneImages } from '#agent/core/image/prune.ts';
 import { removeImage } from '#agent/core/image/remove.ts';
 import { putLeased } from '#agent/core/image/write.ts';
 import type { DiskCleanupSetting } from '#deploy/node/config/disk-cleanup.ts';
@@ -47,7 +47,7 @@ function referenceOf({ manifest }: StoredImage): string {
 async function prune(store: ImageStore, kept: KeptImages): Promise<string[]> {
   await kept.tryRefresh();
   await pruneImages(store, ALL);
-  await pruneClassicSteps(store);
+  await pruneClassicInstructions(store);
   return store.table.images().map(({ id }) => id);
 }
 

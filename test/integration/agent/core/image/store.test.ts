@@ -106,18 +106,22 @@ test('image store: after reopening it has the same images, names, layers and par
   const root = join(temporaryFolder(t), 'store');
   const store = await openStore(t, root);
   const base = await makeImage(store, { files: BASE, name: 'base' });
-  const step = await makeImage(store, { base, files: [{ name: 'app', content: 'app' }], cacheKey: 'key' });
+  const instruction = await makeImage(store, {
+    base,
+    files: [{ name: 'app', content: 'app' }],
+    cacheKey: 'key',
+  });
   await store.tag('base', parseReference('other/base:2'));
   await store[Symbol.asyncDispose]();
   const again = await openStore(t, root);
-  t.deepEqual(again.table.get(step.id), step);
+  t.deepEqual(again.table.get(instruction.id), instruction);
   t.deepEqual(again.table.images().length, 2);
-  t.is(again.table.get(step.id)?.parent, base.id);
+  t.is(again.table.get(instruction.id)?.parent, base.id);
   t.deepEqual(
     again.table.namesOf(base.id).map(({ name }) => familiarName(parseReference(name))),
     ['base:latest', 'other/base:2'],
   );
-  t.deepEqual(again.layers(step.id), store.layers(step.id));
+  t.deepEqual(again.layers(instruction.id), store.layers(instruction.id));
   t.deepEqual(await again.collect(), { bytes: 0, layers: [] });
 });
 
@@ -264,17 +268,17 @@ test("rmi: an image used by a container is kept, with Docker's reason in the err
   t.deepEqual(everything(store), { blobs: 0, layers: 0, trees: 0 });
 });
 
-test('rmi: an image with child images is kept; build steps are removed together with the built image', async (t) => {
+test('rmi: an image with child images is kept; build instructions are removed together with the built image', async (t) => {
   const store = await openStore(t);
   const base = await makeImage(store, { files: BASE, name: 'base' });
-  const step = await makeImage(store, { base, files: [{ name: 'a', content: 'a' }], cacheKey: '1' });
+  const instruction = await makeImage(store, { base, files: [{ name: 'a', content: 'a' }], cacheKey: '1' });
   const app = await makeImage(store, {
-    base: step,
+    base: instruction,
     files: [{ name: 'b', content: 'b' }],
     cacheKey: '2',
     name: 'app',
   });
-  const id = step.id.slice(7, 19);
+  const id = instruction.id.slice(7, 19);
   await fails(
     t,
     removeImage(store, id, FORCE),
@@ -284,8 +288,8 @@ test('rmi: an image with child images is kept; build steps are removed together 
   t.deepEqual(untagged(await removeImage(store, 'base', GENTLE)), ['base:latest']);
   const removals = await removeImage(store, 'app', GENTLE);
   t.deepEqual(
-    deleted(removals).filter((digest) => [app.id, step.id, base.id].includes(digest)),
-    [app.id, step.id, base.id],
+    deleted(removals).filter((digest) => [app.id, instruction.id, base.id].includes(digest)),
+    [app.id, instruction.id, base.id],
     'the last name was removed, so all images are deleted',
   );
   t.deepEqual(everything(store), { blobs: 0, layers: 0, trees: 0 });
@@ -302,7 +306,7 @@ test('garbage collection: leased content is kept until the lease ends', async (t
   t.false(store.blobs.has(digest));
 });
 
-test('list: intermediate build steps are hidden by default, and filters select images', async (t) => {
+test('list: intermediate build instructions are hidden by default, and filters select images', async (t) => {
   let nowMs = 1_700_000_000_000;
   const store = await openStore(t, undefined, {
     clock: {
@@ -317,9 +321,13 @@ test('list: intermediate build steps are hidden by default, and filters select i
     name: 'old:1',
     run: { Labels: { tier: 'web', a: '1' } },
   });
-  const step = await makeImage(store, { base: old, files: [{ name: 'a', content: 'a' }], cacheKey: '1' });
+  const instruction = await makeImage(store, {
+    base: old,
+    files: [{ name: 'a', content: 'a' }],
+    cacheKey: '1',
+  });
   const mid = await makeImage(store, {
-    base: step,
+    base: instruction,
     files: [{ name: 'b', content: 'b' }],
     cacheKey: '2',
     name: 'me/mid:2',
@@ -328,7 +336,7 @@ test('list: intermediate build steps are hidden by default, and filters select i
   const list = (filters: object, all = false): string[] =>
     listImages(store, filtersOf(filters, LIST_FILTERS), all).map(({ image }) => image.id);
   t.deepEqual(list({}), [bare.id, mid.id, old.id], 'newest first');
-  t.deepEqual(list({}, true), [bare.id, mid.id, step.id, old.id]);
+  t.deepEqual(list({}, true), [bare.id, mid.id, instruction.id, old.id]);
   t.deepEqual(list({ dangling: ['true'] }), [bare.id]);
   t.deepEqual(list({ dangling: ['false'] }), [mid.id, old.id]);
   t.deepEqual(list({ reference: ['old'] }), [old.id]);

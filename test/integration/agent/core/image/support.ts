@@ -51,7 +51,7 @@ export interface TestImage {
   readonly base?: StoredImage;
   readonly run?: RunConfig;
   readonly name?: string;
-  /** Marks the image as a build step with this cache key. */
+  /** Marks the image as a build instruction with this cache key. */
   readonly cacheKey?: string;
 }
 

@@ -18,7 +18,7 @@ test('image inspect: up to API 1.44 ContainerConfig names the volumes of the ima
   for (const minor of [45, 51]) t.false('ContainerConfig' in configFields(image, minor));
 });
 
-test('image inspect: ContainerConfig has the command of the last build step, with its arguments', (t) => {
+test('image inspect: ContainerConfig has the command of the last build instruction, with its arguments', (t) => {
   const madeBy = (created_by: string) => configFields({ ...image, history: [{ created_by }] }, 44);
   t.like(madeBy('|1 version=1 /bin/sh -c echo a b'), {
     ContainerConfig: { Cmd: ['|1', 'version=1', '/bin/sh', '-c', 'echo a b'] },

@@ -3,9 +3,9 @@ import { parseRemoteSource, remoteSourceIn } from '#agent/buildkit/solve/remote-
 import { type BuildInput, type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 
 /** Returns the definition of these steps, which ends with a pointer to the last one. */
-function definitionOf(...steps: BuildInput<'Op'>[]): BuildMessages['Definition'] {
+function definitionOf(...ops: BuildInput<'Op'>[]): BuildMessages['Definition'] {
   const last = { inputs: [{ digest: 'sha256:1' }] };
-  return { def: [...steps, last].map((step) => buildkitCodec.encode('Op', step)), metadata: {} };
+  return { def: [...ops, last].map((op) => buildkitCodec.encode('Op', op)), metadata: {} };
 }
 
 function source(identifier: string, attrs: Record<string, string> = {}): BuildInput<'Op'> {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { planSteps } from '#agent/core/build/run-stages.ts';
+import { planInstructions } from '#agent/core/build/run-stages.ts';
 import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
 import { areFilesNeededAfter, neededStages } from '#proto/dockerfile/needed.ts';
 import type { BuildStyle } from '#proto/dockerfile/style.ts';
@@ -21,7 +21,7 @@ const ARGS = new Map([['BASE', 'tools']]);
 
 function planned(style: BuildStyle): string[] {
   const stages = style === 'classic' ? [0, 1, 2, 3] : neededStages(DOCKERFILE, ARGS);
-  return [...planSteps(DOCKERFILE, stages, style, ARGS).values()].map(
+  return [...planInstructions(DOCKERFILE, stages, style, ARGS).values()].map(
     ({ stage = '', number, total, text, inputs }) =>
       `[${stage} ${number}/${total}] ${text} < ${inputs.join(' ')}`,
   );
@@ -32,13 +32,13 @@ test('needed stages: the target, what it starts from and what it copies from', (
   t.deepEqual(neededStages(readDockerfile('FROM a AS b\nFROM c'), new Map()), [1]);
 });
 
-test('files of a step: needed unless only settings of the target follow', (t) => {
+test('files of an instruction: needed unless only settings of the target follow', (t) => {
   t.true(areFilesNeededAfter(DOCKERFILE, 0, 0));
   t.true(areFilesNeededAfter(DOCKERFILE, 3, 0));
   t.false(areFilesNeededAfter(DOCKERFILE, 3, 1));
 });
 
-test('planned steps: without unused stages and instructions that change no files', (t) => {
+test('planned instructions: without unused stages and instructions that change no files', (t) => {
   t.deepEqual(planned('buildkit'), [
     '[tools 1/2] FROM busybox AS tools < ',
     '[tools 2/2] RUN make tools < 0',
@@ -50,6 +50,6 @@ test('planned steps: without unused stages and instructions that change no files
   ]);
 });
 
-test('planned steps of a classic build: every instruction', (t) => {
+test('planned instructions of a classic build: all of them', (t) => {
   t.is(planned('classic').length, 12);
 });

@@ -45,7 +45,7 @@ const FILES = {
   'package.json': '{}',
 };
 
-test('sources: another checkout, other times, and files that no step reads give the same hash', (t) => {
+test('sources: another checkout, other times, and files that no instruction reads give the same hash', (t) => {
   const other = folderOf(t, { ...FILES, 'compose.yaml': '', 'src/tmp/log': '', 'tests/a': '' });
   utimesSync(join(other, 'src/main'), 1, 1);
   const sources = sourcesOf(folderOf(t, FILES), { target: 'app', args: { A: '1', B: '2' } });

@@ -6,7 +6,7 @@ import { type Item, tarOf } from '../../image/support.ts';
  * The instructions of a stage that starts from `scratch`, and the files of its image as `describe` gives them, or the error.
  * dockerd 26.1 and 28.5 give the same, unless a comment says otherwise; BuildKit's source decides about `--parents`.
  */
-export type CopyCase = readonly [steps: string, expected: string | RegExp];
+export type CopyCase = readonly [instructions: string, expected: string | RegExp];
 
 const file = (name: string, more: Partial<Item> = {}): Item => ({ name, content: '', ...more });
 const link = (name: string, linkName: string): Item => ({ name, type: 'symlink', linkName });

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
-import { buildkitFileName, download } from '#agent/core/build/steps/download.ts';
+import { buildkitFileName, download } from '#agent/core/build/instructions/download.ts';
 import { HttpClient } from '#agent/core/registry/http.ts';
 import { temporaryFolder } from '../../image/support.ts';
 

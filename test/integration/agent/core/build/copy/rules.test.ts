@@ -4,8 +4,8 @@ import test, { type ExecutionContext } from 'ava';
 import { NO_SOURCES } from '#agent/core/build/build-sources.ts';
 import { solve } from '#agent/core/build/builder.ts';
 import { BuildFolders } from '#agent/core/build/folders.ts';
-import { UNSEEN_STEP } from '#agent/core/build/report.ts';
-import { StepResults } from '#agent/core/build/step-results.ts';
+import { InstructionResults } from '#agent/core/build/instruction-results.ts';
+import { UNSEEN_INSTRUCTION } from '#agent/core/build/report.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
 import { TarReader } from '#agent/core/image/tar/reader.ts';
 import { itemsOf } from '#agent/core/image/tree/tree-reader.ts';
@@ -17,7 +17,7 @@ import { BUILDKIT, CLASSIC, CONTEXT, type CopyCase, describe } from './cases.ts'
 
 const REPORT = {
   planned: () => undefined,
-  begin: () => Promise.resolve(UNSEEN_STEP),
+  begin: () => Promise.resolve(UNSEEN_INSTRUCTION),
   warning: () => Promise.resolve(),
 };
 
@@ -35,12 +35,12 @@ async function filesOf({ store }: Bench, image: StoredImage | undefined): Promis
   return describe(itemsOf(root, { whiteouts: false }).map(({ entry }) => entry));
 }
 
-async function solved(bench: Bench, context: string, steps: string): Promise<string> {
-  using results = new StepResults(bench.modules.cache);
+async function solved(bench: Bench, context: string, instructions: string): Promise<string> {
+  using results = new InstructionResults(bench.modules.cache);
   const sources = { ...NO_SOURCES, context: () => Promise.resolve(context) };
   const { signal } = new AbortController();
   const request = {
-    text: `FROM scratch\n${steps}\n`,
+    text: `FROM scratch\n${instructions}\n`,
     options: DEFAULTS,
     sources,
     report: REPORT,
@@ -53,13 +53,17 @@ async function solved(bench: Bench, context: string, steps: string): Promise<str
 async function checkEach(
   t: ExecutionContext,
   cases: readonly CopyCase[],
-  run: (steps: string) => Promise<string>,
+  run: (instructions: string) => Promise<string>,
 ): Promise<void> {
-  for (const [steps, expected] of cases) {
-    if (typeof expected === 'string') t.is(await run(steps), expected, steps);
+  for (const [instructions, expected] of cases) {
+    if (typeof expected === 'string') t.is(await run(instructions), expected, instructions);
     else {
-      const error = await t.throwsAsync(run(steps), { instanceOf: ShoalError, message: expected }, steps);
-      t.not(error.code, 'INTERNAL', steps);
+      const error = await t.throwsAsync(
+        run(instructions),
+        { instanceOf: ShoalError, message: expected },
+        instructions,
+      );
+      t.not(error.code, 'INTERNAL', instructions);
     }
   }
 }
@@ -67,14 +71,14 @@ async function checkEach(
 test('COPY and ADD give the files and errors of BuildKit', async (t) => {
   const bench = await openBench(t);
   const context = folderOf(t, CONTEXT);
-  await checkEach(t, BUILDKIT, (steps) => solved(bench, context, steps));
+  await checkEach(t, BUILDKIT, (instructions) => solved(bench, context, instructions));
   t.deepEqual(leftovers(bench), []);
 });
 
 test('COPY and ADD give the files and errors of the classic builder', async (t) => {
   const bench = await openBench(t);
-  await checkEach(t, CLASSIC, async (steps) => {
-    const context = tarOf({ name: 'Dockerfile', content: `FROM scratch\n${steps}\n` }, ...CONTEXT);
+  await checkEach(t, CLASSIC, async (instructions) => {
+    const context = tarOf({ name: 'Dockerfile', content: `FROM scratch\n${instructions}\n` }, ...CONTEXT);
     return await filesOf(bench, (await buildOf(bench, context)).image);
   });
 });

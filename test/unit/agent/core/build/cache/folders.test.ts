@@ -10,8 +10,8 @@ type Wanted = Partial<CacheRequest>;
 interface Caches {
   readonly root: string;
   use(wanted: readonly Wanted[], signal?: AbortSignal): Promise<UsedCaches>;
-  /** Uses a cache for one step that adds a file. Returns the files that the step found. */
-  step(wanted: Wanted, file: string): Promise<string[]>;
+  /** Uses a cache for one instruction that adds a file. Returns the files that the instruction found. */
+  instruction(wanted: Wanted, file: string): Promise<string[]>;
 }
 
 /** The tests' user owns the folders, so that they need no privileges. */
@@ -31,13 +31,13 @@ function openCaches(t: ExecutionContext): Caches {
       wanted.map((one) => ({ ...usual, ...one })),
       signal,
     );
-  const step: Caches['step'] = async (wanted, file) => {
+  const instruction: Caches['instruction'] = async (wanted, file) => {
     using used = await use([wanted]);
     const found = readdirSync(used.paths.join());
     writeFileSync(join(used.paths.join(), file), '');
     return found;
   };
-  return { root, use, step };
+  return { root, use, instruction };
 }
 
 const LOCKED = { sharing: 'locked' } as const;
@@ -61,7 +61,7 @@ test('locked: a cancelled build stops waiting', async (t) => {
   await t.throwsAsync(waiting, { message: 'cancelled' });
 });
 
-test('one id twice in a step: both mounts get the same folder, whatever their sharing', async (t) => {
+test('one id twice in an instruction: both mounts get the same folder, whatever their sharing', async (t) => {
   const { use } = openCaches(t);
   for (const sharing of ['locked', 'private', 'shared'] as const) {
     using used = await use([{ sharing }, LOCKED]);
@@ -69,20 +69,23 @@ test('one id twice in a step: both mounts get the same folder, whatever their sh
   }
 });
 
-test('locked: steps that name two caches in opposite order run one after the other', async (t) => {
+test('locked: instructions that name two caches in opposite order run one after the other', async (t) => {
   const { use } = openCaches(t);
   let running = 0;
-  const step = async (ids: readonly string[]): Promise<number> => {
+  const instruction = async (ids: readonly string[]): Promise<number> => {
     using _used = await use(ids.map((id) => ({ ...LOCKED, id })));
     const together = ++running;
     await new Promise(setImmediate);
     running--;
     return together;
   };
-  t.deepEqual(await Promise.all([step(['a', 'b']), step(['b', 'a']), step(['a', 'b'])]), [1, 1, 1]);
+  t.deepEqual(
+    await Promise.all([instruction(['a', 'b']), instruction(['b', 'a']), instruction(['a', 'b'])]),
+    [1, 1, 1],
+  );
 });
 
-test('locked: a step that waits for one cache does not hold its others', async (t) => {
+test('locked: an instruction that waits for one cache does not hold its others', async (t) => {
   const { use } = openCaches(t);
   const [a, b] = ['a', 'b'].map((id) => ({ ...LOCKED, id })) as [Wanted, Wanted];
   const held = await use([b]);
@@ -93,7 +96,7 @@ test('locked: a step that waits for one cache does not hold its others', async (
   t.is(used.paths.length, 2);
 });
 
-test('private and locked: no other step gets the folder meanwhile', async (t) => {
+test('private and locked: no other instruction gets the folder meanwhile', async (t) => {
   const { use } = openCaches(t);
   for (const sharing of ['private', 'locked'] as const) {
     using own = await use([{ id: sharing, sharing }]);
@@ -105,8 +108,8 @@ test('private and locked: no other step gets the folder meanwhile', async (t) =>
   }
 });
 
-test('seed: is complete before any step starts, is copied again after a failure, and names the cache', async (t) => {
-  const { step } = openCaches(t);
+test('seed: is complete before any instruction starts, is copied again after a failure, and names the cache', async (t) => {
+  const { instruction } = openCaches(t);
   const seedOf = (hash: string, isBroken = false): Wanted => {
     const copyTo = async (folder: string): Promise<void> => {
       await new Promise(setImmediate);
@@ -115,31 +118,31 @@ test('seed: is complete before any step starts, is copied again after a failure,
     };
     return { seed: { hash, copyTo } };
   };
-  await t.throwsAsync(step(seedOf('one', true), 'x'), { message: 'disk full' });
-  const found = await Promise.all([step(seedOf('one'), 'x'), step(seedOf('one'), 'x')]);
+  await t.throwsAsync(instruction(seedOf('one', true), 'x'), { message: 'disk full' });
+  const found = await Promise.all([instruction(seedOf('one'), 'x'), instruction(seedOf('one'), 'x')]);
   t.deepEqual(
     found.flat().filter((name) => name !== 'x'),
     ['one', 'one'],
   );
-  t.deepEqual(await step(seedOf('two'), 'y'), ['two']);
-  t.deepEqual(await step({ attributes: ownWithMode(0o700) }, 'y'), []);
+  t.deepEqual(await instruction(seedOf('two'), 'y'), ['two']);
+  t.deepEqual(await instruction({ attributes: ownWithMode(0o700) }, 'y'), []);
 });
 
-test('no-cache: a build begins with an empty cache, and its later steps and builds keep the new content', async (t) => {
-  const { step } = openCaches(t);
-  await step({}, 'old');
+test('no-cache: a build begins with an empty cache, and its later instructions and builds keep the new content', async (t) => {
+  const { instruction } = openCaches(t);
+  await instruction({}, 'old');
   const emptied = new Set<string>();
-  t.deepEqual(await step({ emptied }, 'a'), []);
-  t.deepEqual(await step({ emptied }, 'b'), ['a']);
-  t.deepEqual(await step({}, 'c'), ['a', 'b']);
+  t.deepEqual(await instruction({ emptied }, 'a'), []);
+  t.deepEqual(await instruction({ emptied }, 'b'), ['a']);
+  t.deepEqual(await instruction({}, 'c'), ['a', 'b']);
 });
 
-test('no-cache: a running step of another build keeps its files, which no later step gets', async (t) => {
-  const { use, step } = openCaches(t);
-  await step({}, 'old');
+test('no-cache: a running instruction of another build keeps its files, which no later instruction gets', async (t) => {
+  const { use, instruction } = openCaches(t);
+  await instruction({}, 'old');
   const running = await use([LOCKED]);
-  t.deepEqual(await step({ ...LOCKED, emptied: new Set() }, 'new'), []);
+  t.deepEqual(await instruction({ ...LOCKED, emptied: new Set() }, 'new'), []);
   t.deepEqual(readdirSync(running.paths.join()), ['old']);
   running[Symbol.dispose]();
-  t.deepEqual(await step({}, 'x'), ['new']);
+  t.deepEqual(await instruction({}, 'x'), ['new']);
 });

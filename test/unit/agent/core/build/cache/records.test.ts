@@ -31,9 +31,9 @@ test('in use or shared with an image: kept; with `all`, shared records are remov
   t.deepEqual(removed(records, { all: true }).sort(), ['free', 'shared']);
 });
 
-test('steps of one build: later ones are removed first', (t) => {
-  const steps = [1, 2, 3].map((number) => record(`step${number}`, { createdAtMs: number }));
-  t.deepEqual(removed(steps, { usedBytesMax: 10 * MB }), ['step3', 'step2']);
+test('instructions of one build: later ones are removed first', (t) => {
+  const instructions = [1, 2, 3].map((number) => record(`step${number}`, { createdAtMs: number }));
+  t.deepEqual(removed(instructions, { usedBytesMax: 10 * MB }), ['step3', 'step2']);
 });
 
 test('age: keeps what was used within the time', (t) => {

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
  */
 const KEY_FORMAT = 2;
 
-/** A part of a step's input that its cache key leaves out. */
+/** A part of an instruction's input that its cache key leaves out. */
 export class Unkeyed<T> {
   readonly value: T;
 
@@ -17,7 +17,7 @@ export class Unkeyed<T> {
 }
 
 /**
- * Leaves a value out of the cache key. The caller must have a reason: the value cannot affect the step's files, or a digest
+ * Leaves a value out of the cache key. The caller must have a reason: the value cannot affect the instruction's files, or a digest
  * beside it identifies it, or Docker defines that it does not count.
  */
 export function unkeyed<T>(value: T): Unkeyed<T> {
@@ -39,7 +39,7 @@ function canonical(value: unknown): unknown {
   if (value === null || ['string', 'boolean'].includes(typeof value) || Number.isFinite(value)) return value;
   if (Array.isArray(value)) return value.map(canonical);
   // JSON would turn a Map, a Set or a function into an empty value, and different inputs would share a key.
-  assert.ok(isPlainObject(value), 'the input of a build step must be a plain value');
+  assert.ok(isPlainObject(value), 'the input of a build instruction must be a plain value');
   const names = Object.keys(value).sort();
   return Object.fromEntries(names.map((name) => [name, canonical(value[name])]));
 }

@@ -3,7 +3,7 @@ import { checkPatterns } from '#proto/dockerfile/ignore.ts';
 import type { CopyInstruction } from '#proto/dockerfile/instructions.ts';
 import { copiedPaths, isRemote } from '#proto/dockerfile/needed.ts';
 import { parseMode } from '../../image/copy/mode.ts';
-import { keyOf } from '../cache/step-key.ts';
+import { keyOf } from '../cache/instruction-key.ts';
 import { type CopyInput, executeCopy } from '../execute/copy.ts';
 import { contextFolder, filesFrom } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
@@ -11,7 +11,7 @@ import { findSources, keepsOwners } from './copy-sources.ts';
 import { destinationIn } from './workdir.ts';
 
 /** Runs a COPY or ADD instruction. Its files come from the build context, another stage, an image or a heredoc. */
-export async function copyStep(stage: StageBuild, instruction: CopyInstruction): Promise<void> {
+export async function performCopy(stage: StageBuild, instruction: CopyInstruction): Promise<void> {
   const name = instruction.kind.toUpperCase();
   const { style } = stage.build;
   checkOperands(instruction);
@@ -89,7 +89,7 @@ function writtenForm({ parents, chown, chmod, sources, dest }: CopyInstruction):
 }
 
 /**
- * Returns the step's text in the history of a classic image. `--cache-from` recognizes the step by this text, so the hash in it
+ * Returns the instruction's text in the history of a classic image. `--cache-from` recognizes the instruction by this text, so the hash in it
  * covers the whole input.
  */
 function historyTextOf({ chown, chmod, dest }: CopyInstruction, input: CopyInput): string {

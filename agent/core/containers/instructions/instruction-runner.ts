@@ -5,11 +5,11 @@ import type { HostConfig } from '../container-types.ts';
 import type { MountPoint } from '../record.ts';
 
 /** The command of a RUN instruction and its environment. */
-export interface RunStep {
+export interface RunRequest {
   /** Container id of 64 hex digits. The build output shows its first digits. */
   readonly id: string;
   /**
-   * The image that the step starts from. Set if the container is to be kept after a failure, that is without
+   * The image that the instruction starts from. Set if the container is to be kept after a failure, that is without
    * `--force-rm`.
    */
   readonly image?: { readonly id: string; readonly config: RunConfig };
@@ -48,9 +48,9 @@ export interface RunStep {
   readonly signal: AbortSignal;
 }
 
-export interface StepResult {
+export interface InstructionResult {
   readonly exitCode: number;
-  /** Set if the kernel has killed a process of the step for lack of memory. `isRequested`: the build has set the limit. */
+  /** Set if the kernel has killed a process of the instruction for lack of memory. `isRequested`: the build has set the limit. */
   readonly outOfMemory?: {
     readonly limitBytes: number;
     readonly swapBytes: number;
@@ -66,7 +66,7 @@ export interface StepResult {
  * /proc, /etc/hosts, …) must be in a lower folder of its own. If the runner keeps the container of a failed command, it
  * may move `upper`.
  */
-export interface StepRunner {
+export interface InstructionRunner {
   /** Throws a ShoalError with Docker's message if the command cannot be started. */
-  run(step: RunStep): Promise<StepResult>;
+  run(request: RunRequest): Promise<InstructionResult>;
 }

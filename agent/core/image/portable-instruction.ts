@@ -1,8 +1,8 @@
 import type { Descriptor } from './oci.ts';
 
-/** The result of a build step in a cache that other machines can use. */
-export interface PortableStep {
-  /** The cache key of the step: 64 hex digits. */
+/** The result of a build instruction in a cache that other machines can use. */
+export interface PortableInstruction {
+  /** The cache key of the instruction: 64 hex digits. */
   readonly key: string;
   /** The image config as JSON. */
   readonly config: string;

@@ -4,25 +4,25 @@ import type { StoredImage } from '../../image/image-table.ts';
 import { BUILDKIT_COMMENT, type HistoryEntry } from '../../image/oci.ts';
 import { type NewImage, withoutEmptyFields, writeImage } from '../../image/write.ts';
 import { type Build, randomId } from '../build.ts';
-import type { StepReport } from '../report.ts';
-import type { StageConfig } from '../steps/metadata.ts';
-import type { StepResult } from './build-cache.ts';
+import type { StageConfig } from '../instructions/metadata.ts';
+import type { InstructionReport } from '../report.ts';
+import type { InstructionResult } from './build-cache.ts';
+import { keyOf } from './instruction-key.ts';
+import type { LayerInstruction, StageInstructions, StageState } from './stage-instructions.ts';
 import { datedHistory, type StageLayers } from './stage-layers.ts';
-import type { LayerStep, StageState, StageSteps } from './stage-steps.ts';
-import { keyOf } from './step-key.ts';
 
 /**
- * The steps of a stage as BuildKit caches them. The key of a step covers its input and the key of the step before it, so a
- * change of the configuration executes only the steps that read it.
+ * The instructions of a stage as BuildKit caches them. The key of an instruction covers its input and the key of the instruction before it, so a
+ * change of the configuration executes only the instructions that read it.
  *
- * The result of a step is a hidden image with the layers so far, and one history entry for each step, whose comment is the
- * step's key. It has no configuration: builds with different ones share it, and may export it in their caches.
+ * The result of an instruction is a hidden image with the layers so far, and one history entry for each instruction, whose comment is the
+ * instruction's key. It has no configuration: builds with different ones share it, and may export it in their caches.
  */
-export class BuildkitSteps implements StageSteps {
+export class BuildkitInstructions implements StageInstructions {
   readonly #build: Build;
   readonly #base: StoredImage | undefined;
   #layers: StageLayers;
-  #hasSteps = false;
+  #hasInstructions = false;
 
   constructor(build: Build, base: StoredImage | undefined, usesCache: boolean) {
     this.#build = build;
@@ -30,12 +30,12 @@ export class BuildkitSteps implements StageSteps {
     const platform = formatPlatform(base ? configPlatform(base.config) : build.platform);
     const key = keyOf({ platform, layers: base?.chain.at(-1), project: build.options.project });
     const earlier = base && build.results.stages.get(base.id);
-    const layers = earlier ?? { origin: base, step: undefined, key, history: [], usesCache };
+    const layers = earlier ?? { origin: base, result: undefined, key, history: [], usesCache };
     this.#layers = { ...layers, usesCache: usesCache && layers.usesCache };
   }
 
   get image(): StoredImage | undefined {
-    return this.#layers.step ?? this.#layers.origin;
+    return this.#layers.result ?? this.#layers.origin;
   }
 
   addMetadata(text: string): Promise<void> {
@@ -43,21 +43,21 @@ export class BuildkitSteps implements StageSteps {
     return Promise.resolve();
   }
 
-  async addFiles(step: LayerStep, { config: { author }, report }: StageState): Promise<void> {
+  async addFiles(instruction: LayerInstruction, { config: { author }, report }: StageState): Promise<void> {
     const { usesCache, key: before } = this.#layers;
-    const key = keyOf({ before, input: step.input });
+    const key = keyOf({ before, input: instruction.input });
     const { image, isCached } = await this.#build.results.once(`${key} ${usesCache}`, () =>
-      this.#resultOf(key, step, report),
+      this.#resultOf(key, instruction, report),
     );
-    this.#layers = { ...this.#layers, step: image, key };
-    this.#add({ created_by: step.text, comment: BUILDKIT_COMMENT, ...(author !== '' && { author }) });
+    this.#layers = { ...this.#layers, result: image, key };
+    this.#add({ created_by: instruction.text, comment: BUILDKIT_COMMENT, ...(author !== '' && { author }) });
     if (isCached) await report.cached();
   }
 
   async finish({ run, author }: StageConfig): Promise<StoredImage | undefined> {
     const base = this.#base;
     const runs = [base?.config.config ?? {}, run].map(withoutEmptyFields);
-    if (base && !this.#hasSteps && isDeepStrictEqual(runs[0], runs[1])) return base;
+    if (base && !this.#hasInstructions && isDeepStrictEqual(runs[0], runs[1])) return base;
     const { history, created } = datedHistory(this.#layers);
     const image = await this.#write(history, { run, author, created });
     this.#build.results.stages.set(image.id, this.#layers);
@@ -65,32 +65,40 @@ export class BuildkitSteps implements StageSteps {
   }
 
   #add(entry: HistoryEntry): void {
-    this.#hasSteps = true;
+    this.#hasInstructions = true;
     this.#layers = { ...this.#layers, history: [...this.#layers.history, entry] };
   }
 
   /**
-   * If another build executes the same step, waits for it and uses its result. Two results of one step would give one of
+   * If another build executes the same instruction, waits for it and uses its result. Two results of one instruction would give one of
    * the images another digest in its next build.
    */
-  #resultOf(key: string, step: LayerStep, report: StepReport): Promise<StepResult> {
+  #resultOf(
+    key: string,
+    instruction: LayerInstruction,
+    report: InstructionReport,
+  ): Promise<InstructionResult> {
     const { modules, signal } = this.#build;
-    const work = (): Promise<StepResult> => this.#findOrExecute(key, step, report);
+    const work = (): Promise<InstructionResult> => this.#findOrExecute(key, instruction, report);
     return this.#layers.usesCache
-      ? modules.cache.runningSteps.run(key, signal, () => undefined, work)
+      ? modules.cache.runningInstructions.run(key, signal, () => undefined, work)
       : work();
   }
 
-  async #findOrExecute(key: string, step: LayerStep, report: StepReport): Promise<StepResult> {
+  async #findOrExecute(
+    key: string,
+    instruction: LayerInstruction,
+    report: InstructionReport,
+  ): Promise<InstructionResult> {
     const found = this.#layers.usesCache ? await this.#find(key, report) : undefined;
-    const image = found ?? (await this.#execute(key, step));
+    const image = found ?? (await this.#execute(key, instruction));
     this.#build.results.add(key, image);
-    if (found) this.#addEarlierSteps(found);
+    if (found) this.#addEarlierInstructions(found);
     return { image, isCached: found !== undefined };
   }
 
-  /** Returns the newest local result of a step, or else that of an imported cache. */
-  async #find(key: string, { progress }: StepReport): Promise<StoredImage | undefined> {
+  /** Returns the newest local result of an instruction, or else that of an imported cache. */
+  async #find(key: string, { progress }: InstructionReport): Promise<StoredImage | undefined> {
     const { modules, imported, results } = this.#build;
     const images = modules.images.store.table.images();
     const local = images.findLast(({ cacheKey, removed }) => cacheKey === key && !removed);
@@ -100,10 +108,10 @@ export class BuildkitSteps implements StageSteps {
   }
 
   /**
-   * A cached result may lie on older results of the earlier steps than the newest ones. The stage then continues with these,
+   * A cached result may lie on older results of the earlier instructions than the newest ones. The stage then continues with these,
    * and an exported cache needs them.
    */
-  #addEarlierSteps({ chain }: StoredImage): void {
+  #addEarlierInstructions({ chain }: StoredImage): void {
     if (chain.at(-2) === this.image?.chain.at(-1)) return;
     const { modules, results } = this.#build;
     for (const image of modules.images.store.table.images()) {
@@ -113,12 +121,17 @@ export class BuildkitSteps implements StageSteps {
     }
   }
 
-  async #execute(cacheKey: string, step: LayerStep): Promise<StoredImage> {
+  async #execute(cacheKey: string, instruction: LayerInstruction): Promise<StoredImage> {
     const { images, random } = this.#build.modules;
     using lease = images.store.lease();
-    const layer = await step.execute(randomId(random), lease);
-    const history = { created_by: step.text, comment: cacheKey };
-    return await this.#write(this.#layers.step?.config.history ?? [], { run: {}, cacheKey, layer, history });
+    const layer = await instruction.execute(randomId(random), lease);
+    const history = { created_by: instruction.text, comment: cacheKey };
+    return await this.#write(this.#layers.result?.config.history ?? [], {
+      run: {},
+      cacheKey,
+      layer,
+      history,
+    });
   }
 
   /** Writes a hidden image with the stage's layers and this history. */

@@ -5,7 +5,7 @@ import { makeImage } from '../image/support.ts';
 import { solved, sourcesOf } from './solving.ts';
 import { type Bench, buildOf, contextOf, fileIn, openBench } from './support.ts';
 
-/* Which steps come from the cache. The generated changes of test/support/builds/changes check many more. */
+/* Which instructions come from the cache. The generated changes of test/support/builds/changes check many more. */
 
 const RANDOM = 'cat /proc/sys/kernel/random/uuid';
 
@@ -45,7 +45,7 @@ test('a renamed file with the same content is copied under its new name, in both
   t.is(fileIn(bench, image, 'app/app-2.0.jar'), 'x');
 });
 
-test('changed metadata: steps stay cached, the image has the new values, and keeps its id', async (t) => {
+test('changed metadata: instructions stay cached, the image has the new values, and keeps its id', async (t) => {
   const { build } = await openBuilder(t);
   const linesOf = (n: number): string[] => [
     ...['FROM busybox AS base', `LABEL version=${n}`, `EXPOSE ${n}`, `CMD ["${n}"]`, `MAINTAINER m${n}`],
@@ -65,21 +65,21 @@ test('changed metadata: steps stay cached, the image has the new values, and kee
   t.deepEqual(facts(second), facts(cold));
 });
 
-test('the result of a step contains no configuration, which an exported cache would reveal', async (t) => {
+test('the result of an instruction contains no configuration, which an exported cache would reveal', async (t) => {
   const { bench, build } = await openBuilder(t);
   await build(['FROM busybox', 'ENV TOKEN=planted', 'WORKDIR /app']);
-  const steps = bench.store.table.images().filter(({ cacheKey }) => cacheKey !== undefined);
-  t.is(steps.length, 1);
-  t.notRegex(JSON.stringify(steps), /planted/);
+  const instructions = bench.store.table.images().filter(({ cacheKey }) => cacheKey !== undefined);
+  t.is(instructions.length, 1);
+  t.notRegex(JSON.stringify(instructions), /planted/);
 });
 
-test('a changed step executes the later ones, also if it changes no files', async (t) => {
+test('a changed instruction executes the later ones, also if it changes no files', async (t) => {
   const { build } = await openBuilder(t);
   await build(['FROM busybox', 'RUN true 1', 'RUN true']);
   t.deepEqual((await build(['FROM busybox', 'RUN true 2', 'RUN true'])).executed, ['RUN true 2', 'RUN true']);
 });
 
-test('a rebuilt stage with equal files leaves the steps that copy or mount them cached', async (t) => {
+test('a rebuilt stage with equal files leaves the instructions that copy or mount them cached', async (t) => {
   const { build } = await openBuilder(t);
   const linesOf = (name: string): string[] => [
     ...[`FROM busybox AS ${name}`, `RUN echo same > /f; echo ${name} > /g`],
@@ -89,7 +89,7 @@ test('a rebuilt stage with equal files leaves the steps that copy or mount them 
   t.deepEqual((await build(linesOf('two'))).executed, ['RUN echo same > /f; echo two > /g']);
 });
 
-test('options of a build: only those that Docker counts execute a step again', async (t) => {
+test('options of a build: only those that Docker counts execute an instruction again', async (t) => {
   const { build } = await openBuilder(t);
   const isExecuted = async (options: Partial<BuildOptions>, ...before: string[]): Promise<boolean> =>
     (await build(['FROM busybox', ...before, 'RUN true'], {}, options)).executed.length > 0;
@@ -129,15 +129,21 @@ test('no-cache-filter: executes the stage and those built on it, with empty cach
   t.deepEqual(['first', 'second'].map(read), ['', 'a\n']);
 });
 
-test('equal steps of two stages are executed once', async (t) => {
+test('equal instructions of two stages are executed once', async (t) => {
   const { bench, build } = await openBuilder(t);
-  const step = `RUN ${RANDOM} > /a`;
-  const { read } = await build(['FROM busybox AS one', step, 'FROM busybox', step, 'COPY --from=one /a /b']);
+  const instruction = `RUN ${RANDOM} > /a`;
+  const { read } = await build([
+    'FROM busybox AS one',
+    instruction,
+    'FROM busybox',
+    instruction,
+    'COPY --from=one /a /b',
+  ]);
   t.is(read('b'), read('a'));
-  t.is(bench.runner.steps.length, 1);
+  t.is(bench.runner.requests.length, 1);
 });
 
-test('a base image with other files executes the steps; one with other labels does not', async (t) => {
+test('a base image with other files executes the instructions; one with other labels does not', async (t) => {
   const { bench, build } = await openBuilder(t);
   const lines = ['FROM base', 'WORKDIR /app'];
   const executedOn = async (content: string, label: string): Promise<number> => {

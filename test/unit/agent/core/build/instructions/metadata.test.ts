@@ -1,6 +1,6 @@
 import test from 'ava';
 import { applyChanges } from '#agent/core/build/changes.ts';
-import { destinationIn, workdirIn } from '#agent/core/build/steps/workdir.ts';
+import { destinationIn, workdirIn } from '#agent/core/build/instructions/workdir.ts';
 import { goDuration } from '#proto/base/duration.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { goQuoted, quotedHealthcheck, quotedList } from '#proto/dockerfile/format.ts';

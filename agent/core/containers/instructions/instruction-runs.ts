@@ -28,8 +28,8 @@ import type { ContainerRun } from '../record.ts';
 import { type ContainerSpec, NEW_RUN, timestamp } from '../record.ts';
 import { completedHostConfig } from '../settings.ts';
 import { Starter } from '../starter.ts';
-import { BuildsGroup, type StepPlace } from './builds-group.ts';
-import type { RunStep, StepResult, StepRunner } from './step-runner.ts';
+import { BuildsGroup, type InstructionPlace } from './builds-group.ts';
+import type { InstructionResult, InstructionRunner, RunRequest } from './instruction-runner.ts';
 
 const SIGKILL = 9;
 /**
@@ -43,8 +43,8 @@ const FORGETFUL: ContainerStorage = {
   commitSync: () => undefined,
 };
 
-/** Runs build steps in containers that are neither listed nor stored. The classic builder may keep them afterwards. */
-export class StepRuns implements StepRunner {
+/** Runs build instructions in containers that are neither listed nor stored. The classic builder may keep them afterwards. */
+export class InstructionRuns implements InstructionRunner {
   readonly #core: CoreModules;
   readonly #creator: Pick<Creator, 'restore'>;
   readonly #builds: BuildsGroup;
@@ -56,44 +56,44 @@ export class StepRuns implements StepRunner {
     this.#builds = new BuildsGroup(core);
   }
 
-  async run(step: RunStep): Promise<StepResult> {
-    using room = new RoomWatch({ folder: step.upper, roomOf: roomForImages, errorOf: noRoom }, this.#core);
-    const signal = AbortSignal.any([step.signal, room.signal]);
+  async run(request: RunRequest): Promise<InstructionResult> {
+    using room = new RoomWatch({ folder: request.upper, roomOf: roomForImages, errorOf: noRoom }, this.#core);
+    const signal = AbortSignal.any([request.signal, room.signal]);
     signal.throwIfAborted();
-    const { hostConfig } = this.#spec(step);
-    using place = this.#builds.enter(step.host);
-    const container = this.#container({ ...step, host: place.host });
-    const result = await this.#run({ ...step, signal }, container, place);
+    const { hostConfig } = this.#spec(request);
+    using place = this.#builds.enter(request.host);
+    const container = this.#container({ ...request, host: place.host });
+    const result = await this.#run({ ...request, signal }, container, place);
     // A kept container may be started much later, so it has only the requested limits.
     const kept = { spec: { ...container.spec, hostConfig }, run: container.run };
-    await keepStep(kept, step, result.exitCode, { core: this.#core, creator: this.#creator });
+    await keepContainer(kept, request, result.exitCode, { core: this.#core, creator: this.#creator });
     return result;
   }
 
-  async #run(step: RunStep, container: Container, place: StepPlace): Promise<StepResult> {
-    const starter = this.#starter(step);
+  async #run(request: RunRequest, container: Container, place: InstructionPlace): Promise<InstructionResult> {
+    const starter = this.#starter(request);
     const attachment = container.io.attach(undefined);
     const kill = (): void => {
       container.io.stopWaitingForClients();
       if (container.run.init) signalProcess(container.run.init, SIGKILL);
     };
-    for (const socket of step.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);
-    await place.start(() => starter.start(container, { files: step.files }));
+    for (const socket of request.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);
+    await place.start(() => starter.start(container, { files: request.files }));
     const group = starter.cgroup(container.spec);
     maybeLowerIoWeight(group);
-    step.signal.addEventListener('abort', kill, { once: true });
+    request.signal.addEventListener('abort', kill, { once: true });
     try {
-      if (step.signal.aborted) kill();
-      for await (const { stream, data } of attachment.output) await step.output(stream, data);
+      if (request.signal.aborted) kill();
+      for await (const { stream, data } of attachment.output) await request.output(stream, data);
       const exitCode = await this.#exitCode(container.id);
-      step.signal.throwIfAborted();
+      request.signal.throwIfAborted();
       const { Memory: limitBytes, MemorySwap = 0 } = container.spec.hostConfig;
       const wasKilled = group.oomKills() > 0 || this.#core.runtime.hasOomKill(container.id);
       if (!wasKilled || !limitBytes) return { exitCode };
       const swapBytes = Math.max(0, MemorySwap - limitBytes);
-      return { exitCode, outOfMemory: { limitBytes, swapBytes, isRequested: Boolean(step.host.Memory) } };
+      return { exitCode, outOfMemory: { limitBytes, swapBytes, isRequested: Boolean(request.host.Memory) } };
     } finally {
-      step.signal.removeEventListener('abort', kill);
+      request.signal.removeEventListener('abort', kill);
       kill();
       await starter.releaseResources(container);
     }
@@ -112,56 +112,56 @@ export class StepRuns implements StepRunner {
     );
   }
 
-  #container(step: RunStep): Container {
+  #container(request: RunRequest): Container {
     const io = new ContainerIo({ stdinOnce: false });
-    return new Container({ spec: this.#spec(step), run: NEW_RUN }, { io, storage: FORGETFUL });
+    return new Container({ spec: this.#spec(request), run: NEW_RUN }, { io, storage: FORGETFUL });
   }
 
-  #spec(step: RunStep): ContainerSpec {
+  #spec(request: RunRequest): ContainerSpec {
     const { machine, clock, networks, opts } = this.#core;
-    const isSandbox = step.style === 'buildkit';
-    // As in Docker, the daemon's defaults for containers apply only to the steps of the classic builder.
+    const isSandbox = request.style === 'buildkit';
+    // As in Docker, the daemon's defaults for containers apply only to the instructions of the classic builder.
     const defaults = isSandbox ? undefined : opts.defaults;
-    const [path = '', ...args] = step.args;
-    const NetworkMode = step.network === '' || step.network === 'default' ? 'bridge' : step.network;
+    const [path = '', ...args] = request.args;
+    const NetworkMode = request.network === '' || request.network === 'default' ? 'bridge' : request.network;
     const LogConfig = { Type: 'none' };
     if (this.#core.userNamespace) checkUserNamespace({ NetworkMode });
     const record = /^container:/.test(NetworkMode) ? undefined : networks.find(NetworkMode);
     return {
-      id: step.id,
-      name: `build-${step.id.slice(0, 12)}`,
+      id: request.id,
+      name: `build-${request.id.slice(0, 12)}`,
       createdAt: timestamp(clock.wallMs()),
       imageId: '',
       config: {
         Image: '',
         // A name without a value removes the variable that containers get by default.
-        Env: isSandbox ? ['HOSTNAME', ...step.env] : step.env,
-        User: step.user,
-        WorkingDir: step.workdir,
-        Hostname: step.hostname ?? (isSandbox ? SANDBOX_HOSTNAME : step.id.slice(0, 12)),
+        Env: isSandbox ? ['HOSTNAME', ...request.env] : request.env,
+        User: request.user,
+        WorkingDir: request.workdir,
+        Hostname: request.hostname ?? (isSandbox ? SANDBOX_HOSTNAME : request.id.slice(0, 12)),
       },
       hostConfig: completedHostConfig(
-        { ...step.host, NetworkMode, LogConfig, Init: false },
+        { ...request.host, NetworkMode, LogConfig, Init: false },
         machine,
         defaults,
       ),
       path,
       args,
-      mounts: step.mounts,
-      buildStep: step.project === undefined ? {} : { project: step.project },
+      mounts: request.mounts,
+      buildStep: request.project === undefined ? {} : { project: request.project },
       endpoints: record ? { [record.name]: { networkId: record.id, config: null } } : {},
     };
   }
 
-  #runtimeLayers(style: RunStep['style']): RuntimeLayers {
+  #runtimeLayers(style: RunRequest['style']): RuntimeLayers {
     const { rootfs, opts } = this.#core;
     if (style === 'classic') return rootfs.runtimeLayers;
     this.#sandboxLayers ??= new RuntimeLayers(join(opts.dataRoot, 'sandbox-mount-points'), SANDBOX_PATHS);
     return this.#sandboxLayers;
   }
 
-  /** Returns a starter that uses the step's folders as root file system and emits no events. */
-  #starter({ lowers, upper, work, style }: RunStep): Starter {
+  /** Returns a starter that uses the instruction's folders as root file system and emits no events. */
+  #starter({ lowers, upper, work, style }: RunRequest): Starter {
     const layers = {
       lowers: this.#runtimeLayers(style).around(lowers, `${work}-init`),
       writable: { upper, work },
@@ -192,13 +192,13 @@ function noRoom(lacking: string): ShoalError {
 type Modules = Pick<CoreModules, 'clock' | 'containers' | 'log' | 'random' | 'rootfs' | 'state'>;
 
 /**
- * Keeps the container of a build step, with the step's files, so that users can inspect it (`docker ps -a`, `docker cp`).
+ * Keeps the container of a build instruction, with the instruction's files, so that users can inspect it (`docker ps -a`, `docker cp`).
  * Docker's classic builder does so after a failure unless the build has `--force-rm`, and after a success with
- * `--rm=false`. If keeping it fails, the step still has its own result.
+ * `--rm=false`. If keeping it fails, the instruction still has its own result.
  */
-async function keepStep(
+async function keepContainer(
   { spec, run }: Pick<Container, 'spec' | 'run'>,
-  { image, args, upper, copyChanges }: RunStep,
+  { image, args, upper, copyChanges }: RunRequest,
   exitCode: number,
   { core, creator }: { readonly core: Modules; readonly creator: Pick<Creator, 'restore'> },
 ): Promise<void> {
@@ -235,7 +235,7 @@ async function keepStep(
 }
 
 /*
- * BuildKit runs steps in a sandbox that differs from a container: /etc/hosts and /etc/resolv.conf are read-only,
+ * BuildKit runs instructions in a sandbox that differs from a container: /etc/hosts and /etc/resolv.conf are read-only,
  * /etc/hostname is a file of the image like any other, and there is no /.dockerenv.
  */
 
@@ -243,7 +243,7 @@ const SANDBOX_HOSTNAME = 'buildkitsandbox';
 
 const MOUNTED_FILES = ['hosts', 'resolv.conf'];
 
-/** Creates the missing folders of the working directory for the step's user. No process runs in `root` yet. */
+/** Creates the missing folders of the working directory for the instruction's user. No process runs in `root` yet. */
 function makeWorkdir(root: string, { WorkingDir = '/', User = '' }: ContainerConfig): void {
   if (User === '') return;
   const missing: string[] = [];
@@ -275,7 +275,7 @@ class SandboxBundleWriter extends BundleWriter {
     return super.write(spec, { ...prepared, mounts: [...readOnly, ...prepared.mounts] });
   }
 
-  /** The bind mounts of a step have the files of its context, of a stage or of a cache. */
+  /** The bind mounts of an instruction have the files of its context, of a stage or of a cache. */
   protected override isOfHost(): boolean {
     return false;
   }

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { keyOf, unkeyed } from '#agent/core/build/cache/step-key.ts';
+import { keyOf, unkeyed } from '#agent/core/build/cache/instruction-key.ts';
 
 test('key: differs for any other value, name, type or order of a list', (t) => {
   const inputs = [

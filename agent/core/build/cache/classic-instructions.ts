@@ -4,19 +4,19 @@ import { configPlatform, samePlatform } from '#proto/image/platform.ts';
 import type { StoredImage } from '../../image/image-table.ts';
 import { type NewImage, withoutEmptyFields, writeImage } from '../../image/write.ts';
 import { type Build, randomId } from '../build.ts';
-import type { StepReport } from '../report.ts';
-import { type StageConfig, shellOf } from '../steps/metadata.ts';
-import type { LayerStep, StageState, StageSteps } from './stage-steps.ts';
-import { keyOf } from './step-key.ts';
+import { type StageConfig, shellOf } from '../instructions/metadata.ts';
+import type { InstructionReport } from '../report.ts';
+import { keyOf } from './instruction-key.ts';
+import type { LayerInstruction, StageInstructions, StageState } from './stage-instructions.ts';
 
 /**
- * The steps of a stage in Docker's classic builder. Every instruction has an image, and its key covers the image before it
- * and the whole configuration. So any change executes all later steps.
+ * The instructions of a stage in Docker's classic builder. Each has an image, and its key covers the image before it
+ * and the whole configuration. So any change executes all later instructions.
  */
-export class ClassicSteps implements StageSteps {
+export class ClassicInstructions implements StageInstructions {
   image: StoredImage | undefined;
   readonly #build: Build;
-  /** False with `--no-cache`, and after a step that was not in the cache. */
+  /** False with `--no-cache`, and after an instruction that was not in the cache. */
   #usesCache: boolean;
 
   constructor(build: Build, base: StoredImage | undefined, usesCache: boolean) {
@@ -31,8 +31,8 @@ export class ClassicSteps implements StageSteps {
     await this.addFiles({ input: {}, command, text, hasContainer: true, execute }, stage);
   }
 
-  async addFiles(step: LayerStep, { config, report }: StageState): Promise<void> {
-    const { input, command } = step;
+  async addFiles(instruction: LayerInstruction, { config, report }: StageState): Promise<void> {
+    const { input, command } = instruction;
     const { author } = config;
     const key = keyOf({
       image: this.image?.id ?? this.#build.platform,
@@ -48,10 +48,13 @@ export class ClassicSteps implements StageSteps {
       return await report.cached();
     }
     this.#usesCache = false;
-    await this.#withContainer(step.hasContainer ? report : undefined, async (id) => {
+    await this.#withContainer(instruction.hasContainer ? report : undefined, async (id) => {
       using lease = this.#build.modules.images.store.lease();
       const history = { created_by: createdBy, ...(author !== '' && { author }) };
-      this.#advanceTo(await this.#write(key, config, { layer: await step.execute(id, lease), history }), key);
+      this.#advanceTo(
+        await this.#write(key, config, { layer: await instruction.execute(id, lease), history }),
+        key,
+      );
     });
   }
 
@@ -66,20 +69,20 @@ export class ClassicSteps implements StageSteps {
       .images()
       .findLast((image) => image.cacheKey === key && !image.removed && cacheSources.allows(image));
     if (local) return local;
-    const step = cacheSources.step(this.image, createdBy);
-    if (!step) return undefined;
+    const instruction = cacheSources.instruction(this.image, createdBy);
+    if (!instruction) return undefined;
     // A history shows neither quotes nor the platform, so an equal history may belong to another image.
-    const runs = [step.image.config.config ?? {}, config.run].map(withoutEmptyFields);
+    const runs = [instruction.image.config.config ?? {}, config.run].map(withoutEmptyFields);
     const platform = this.image ? configPlatform(this.image.config) : this.#build.platform;
     const isSame =
-      isDeepStrictEqual(runs[0], runs[1]) && samePlatform(configPlatform(step.image.config), platform);
-    if (step.isLast && isSame) return await this.#markAsStep(key, step.image);
-    const { history, layer } = step;
+      isDeepStrictEqual(runs[0], runs[1]) && samePlatform(configPlatform(instruction.image.config), platform);
+    if (instruction.isLast && isSame) return await this.#markAsInstruction(key, instruction.image);
+    const { history, layer } = instruction;
     return await this.#write(key, config, { layer, history, created: history.created });
   }
 
-  /** Adds the key to a `--cache-from` image that is the result of this step, so that later builds find it directly. */
-  async #markAsStep(cacheKey: string, image: StoredImage): Promise<StoredImage> {
+  /** Adds the key to a `--cache-from` image that is the result of this instruction, so that later builds find it directly. */
+  async #markAsInstruction(cacheKey: string, image: StoredImage): Promise<StoredImage> {
     if (image.cacheKey !== undefined) return image;
     const parent = this.image?.id;
     const known = { ...image, cacheKey, ...(parent !== undefined && { parent }) };
@@ -87,8 +90,11 @@ export class ClassicSteps implements StageSteps {
     return known;
   }
 
-  /** Prints the messages about a step's intermediate container. `--rm` and `--force-rm` decide whether it is removed. */
-  async #withContainer(report: StepReport | undefined, work: (id: string) => Promise<void>): Promise<void> {
+  /** Prints the messages about an instruction's intermediate container. `--rm` and `--force-rm` decide whether it is removed. */
+  async #withContainer(
+    report: InstructionReport | undefined,
+    work: (id: string) => Promise<void>,
+  ): Promise<void> {
     const { options, modules, signal } = this.#build;
     const id = randomId(modules.random);
     await report?.note(` ---> Running in ${shortId(id)}\n`);

@@ -4,7 +4,7 @@ import { isRemote } from '#proto/dockerfile/needed.ts';
 import { splitAtPivot } from '../../image/copy/source-files.ts';
 import type { HashedSource, HashSource } from '../../image/copy/tree-hash.ts';
 import { withInvalidArgument } from '../build.ts';
-import { keyOf, unkeyed } from '../cache/step-key.ts';
+import { keyOf, unkeyed } from '../cache/instruction-key.ts';
 import type { CopyInput, CopySource } from '../execute/copy.ts';
 import { checkOut } from '../git/checkout.ts';
 import { parseGitUrl, withFlags, withoutCredentials } from '../git/git-url.ts';
@@ -86,7 +86,7 @@ async function fetchSource(stage: StageBuild, source: string, flags: CopyInstruc
 
 /**
  * Downloads a URL of ADD into a separate folder. Each build downloads it again, as only the content shows whether the
- * cached step is still valid.
+ * cached instruction is still valid.
  */
 async function downloadSource(
   { build, report }: StageBuild,

@@ -3,7 +3,7 @@ import { contentOf, heredocOf, withHeredocs } from '#proto/dockerfile/heredoc.ts
 import type { CommandLine, RunInstruction } from '#proto/dockerfile/instructions.ts';
 import type { RunMount } from '#proto/dockerfile/run-mounts.ts';
 import { imagePrefixOf } from '#proto/types/access/image-names.ts';
-import { keyOf, unkeyed } from '../cache/step-key.ts';
+import { keyOf, unkeyed } from '../cache/instruction-key.ts';
 import { environmentOf } from '../changes.ts';
 import type { MountedFiles, ResolvedMount } from '../execute/mounts.ts';
 import { executeRun, type RunInput } from '../execute/run.ts';
@@ -12,13 +12,13 @@ import type { StageBuild } from '../stage-build.ts';
 import { commandArguments, shellOf } from './metadata.ts';
 import { workdirIn } from './workdir.ts';
 
-/** The folder in a step's container where BuildKit puts heredocs that begin with `#!`. */
+/** The folder in an instruction's container where BuildKit puts heredocs that begin with `#!`. */
 const SCRIPTS_FOLDER = '/dev/pipes/';
 
 /**
  * Runs the command of a RUN instruction in a container of the current image. The changed files become the next layer.
  */
-export async function runStep(stage: StageBuild, instruction: RunInstruction): Promise<void> {
+export async function performRun(stage: StageBuild, instruction: RunInstruction): Promise<void> {
   checkPrivileges(instruction, stage);
   const { args, script } = commandOf(instruction.command, stage);
   const { style, options } = stage.build;
@@ -77,7 +77,7 @@ function settingsOf(
 }
 
 /**
- * Returns the variables of a step as `NAME=value`. The `proxies` come from `--build-arg`; in BuildKit they replace ENV
+ * Returns the variables of an instruction as `NAME=value`. The `proxies` come from `--build-arg`; in BuildKit they replace ENV
  * variables of the same name. SSH_AUTH_SOCK names the first ssh mount as written, even if the client offers no agent.
  */
 function variablesOf(
@@ -113,7 +113,7 @@ function withArgs(stage: StageBuild, args: readonly string[]): string[] {
 }
 
 /**
- * The classic `--cache-from` recognizes a step by its history. If the command does not show the whole input, as with mounted
+ * The classic `--cache-from` recognizes an instruction by its history. If the command does not show the whole input, as with mounted
  * files, its hash follows.
  */
 function hashForHistory(input: RunInput): string[] {

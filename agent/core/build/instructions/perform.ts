@@ -7,33 +7,33 @@ import { withInvalidArgument } from '../build.ts';
 import { environmentOf } from '../changes.ts';
 import { executeWorkdir } from '../execute/copy.ts';
 import type { StageBuild } from '../stage-build.ts';
-import { copyStep } from './copy-step.ts';
+import { performCopy } from './copy.ts';
 import type { MetadataChange } from './metadata.ts';
 import { applyMetadata, type MetadataInstruction, portsOf } from './metadata.ts';
-import { runStep } from './run-step.ts';
+import { performRun } from './run.ts';
 import { workdirIn, workdirOf } from './workdir.ts';
 
 /** Runs one instruction of a stage. */
-export async function instructionStep(stage: StageBuild, written: Instruction): Promise<void> {
-  if (written.kind === 'arg') return await argStep(stage, written.args);
+export async function performInstruction(stage: StageBuild, written: Instruction): Promise<void> {
+  if (written.kind === 'arg') return await performArg(stage, written.args);
   const { dockerfile } = stage.build;
   const instruction = withInvalidArgument(() =>
     expandInstruction(written, stage.environment(), dockerfile.escape),
   );
   switch (instruction.kind) {
     case 'run':
-      return await runStep(stage, instruction);
+      return await performRun(stage, instruction);
     case 'add':
     case 'copy':
-      return await copyStep(stage, instruction);
+      return await performCopy(stage, instruction);
     case 'workdir':
-      return await workdirStep(stage, instruction.path);
+      return await performWorkdir(stage, instruction.path);
     default:
-      return await metadataStep(stage, instruction as MetadataInstruction);
+      return await performMetadata(stage, instruction as MetadataInstruction);
   }
 }
 
-async function metadataStep(stage: StageBuild, instruction: MetadataInstruction): Promise<void> {
+async function performMetadata(stage: StageBuild, instruction: MetadataInstruction): Promise<void> {
   const change = applyMetadata(instruction, stage.config);
   const { config, comment, note } =
     stage.build.style === 'buildkit' ? withBuildkitHistory(instruction, change) : change;
@@ -43,12 +43,12 @@ async function metadataStep(stage: StageBuild, instruction: MetadataInstruction)
   if (comment !== undefined) await stage.commitMetadata(comment);
 }
 
-async function argStep(stage: StageBuild, args: readonly ArgDeclaration[]): Promise<void> {
+async function performArg(stage: StageBuild, args: readonly ArgDeclaration[]): Promise<void> {
   const words = withInvalidArgument(() => stage.args.declare(args, environmentOf(stage.run)));
   await stage.commitMetadata(`ARG ${words.join(' ')}`);
 }
 
-async function workdirStep(stage: StageBuild, requested: string): Promise<void> {
+async function performWorkdir(stage: StageBuild, requested: string): Promise<void> {
   const path = workdirOf(stage.run.WorkingDir, requested, stage.build.style);
   stage.change({ WorkingDir: path });
   if (stage.build.style === 'buildkit' && path === '/') return await stage.commitMetadata(`WORKDIR ${path}`);
@@ -75,7 +75,7 @@ export async function runTriggers(stage: StageBuild): Promise<void> {
       if (!node || more.length > 0) throw invalid('onbuild trigger should be a single expression');
       return parseInstruction(node);
     });
-    await instructionStep(stage, instruction);
+    await performInstruction(stage, instruction);
   }
 }
 

@@ -7,21 +7,27 @@ import type { CacheRecord } from './records.ts';
 /** Length of BuildKit's ids, so that the columns of its clients fit. */
 const ID_LENGTH = 25;
 
-export interface StepRecord extends CacheRecord {
+export interface InstructionRecord extends CacheRecord {
   readonly image: StoredImage;
 }
 
-/** Returns the cached steps of builds: the images that only the builder sees, each with the size of its own layer. */
-export function stepRecords(store: ImageStore): StepRecord[] {
+/** Returns the cached instructions of builds: the images that only the builder sees, each with the size of its own layer. */
+export function instructionRecords(store: ImageStore): InstructionRecord[] {
   const images = store.table.images().filter(({ removed }) => !removed);
-  const steps = images.filter(({ hidden }) => hidden);
+  const instructions = images.filter(({ hidden }) => hidden);
   const shared = new Set(images.filter(({ hidden }) => !hidden).flatMap(({ chain }) => chain));
-  const byHistory = new Map(steps.map((step) => [historyKey(step, historyOf(step).length), step]));
-  const made = new Set(steps.flatMap((step) => (step.cacheKey === undefined ? [] : step.chain.slice(-1))));
-  return steps.map((image) => {
+  const byHistory = new Map(
+    instructions.map((instruction) => [historyKey(instruction, historyOf(instruction).length), instruction]),
+  );
+  const made = new Set(
+    instructions.flatMap((instruction) =>
+      instruction.cacheKey === undefined ? [] : instruction.chain.slice(-1),
+    ),
+  );
+  return instructions.map((image) => {
     const last = historyOf(image).at(-1);
     const top = image.chain.at(-1);
-    // The image of a finished stage repeats the layer of its last step.
+    // The image of a finished stage repeats the layer of its last instruction.
     const isRepeated = last?.empty_layer === true || (image.cacheKey === undefined && top && made.has(top));
     const layer = isRepeated ? undefined : top;
     const parent = parentOf(image, byHistory);
@@ -55,12 +61,12 @@ function historyOf({ config }: StoredImage): NonNullable<StoredImage['config']['
   return config.history ?? [];
 }
 
-/** Returns a key for the first `length` steps of an image. The last step's time and command suffice to identify them. */
+/** Returns a key for the first `length` instructions of an image. The last instruction's time and command suffice to identify them. */
 function historyKey(image: StoredImage, length: number): string {
   return `${length} ${JSON.stringify(historyOf(image)[length - 1])}`;
 }
 
-/** Returns the cached step that the image was built on: the step whose history is the longest prefix of the image's. */
+/** Returns the cached instruction that the image was built on: the instruction whose history is the longest prefix of the image's. */
 function parentOf(image: StoredImage, byHistory: ReadonlyMap<string, StoredImage>): StoredImage | undefined {
   for (let length = historyOf(image).length - 1; length > 0; length -= 1) {
     const found = byHistory.get(historyKey(image, length));

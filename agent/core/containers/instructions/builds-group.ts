@@ -8,7 +8,7 @@ import { maybeLowerIoWeight } from '../../linux/cgroups/low-weights.ts';
 import { readFreeSwap } from '../../linux/machine.ts';
 import { withoutMissingLimits } from '../../oci/missing-limits.ts';
 import type { HostConfig } from '../container-types.ts';
-import { spareBytesOf, withStepLimits } from './step-limits.ts';
+import { spareBytesOf, withInstructionLimits } from './instruction-limits.ts';
 
 type Modules = Pick<CoreModules, 'cgroups' | 'clock' | 'log' | 'machine' | 'opts'>;
 
@@ -16,42 +16,42 @@ export function buildsGroupPath(opts: CoreModules['opts']): string {
   return `${engineGroup(opts)}/builds`;
 }
 
-/** A step's place in the cgroup of all builds. The disposal must follow the removal of the step's own cgroup. */
-export interface StepPlace extends Disposable {
+/** An instruction's place in the cgroup of all builds. The disposal must follow the removal of the instruction's own cgroup. */
+export interface InstructionPlace extends Disposable {
   readonly host: Partial<HostConfig>;
-  /** Starts the step's container, which creates the cgroup, and then applies the step's limits to all builds together. */
+  /** Starts the instruction's container, which creates the cgroup, and then applies the instruction's limits to all builds together. */
   start(startContainer: () => Promise<void>): Promise<void>;
 }
 
-/** The cgroup in which the build steps of a node share one memory limit and one weight. */
+/** The cgroup in which the build instructions of a node share one memory limit and one weight. */
 export class BuildsGroup {
   readonly #core: Modules;
   readonly #group: Cgroup;
-  #steps = 0;
+  #instructions = 0;
 
   constructor(core: Modules) {
     this.#core = core;
     this.#group = new Cgroup({ layout: core.cgroups, path: buildsGroupPath(core.opts) }, core);
   }
 
-  /** A step that asks for a memory limit or a cgroup of its own stays outside the group. */
-  enter(requested: Partial<HostConfig>): StepPlace {
+  /** An instruction that asks for a memory limit or a cgroup of its own stays outside the group. */
+  enter(requested: Partial<HostConfig>): InstructionPlace {
     const { layout, path } = this.#group;
     const memory = readNodeMemory(layout, requested.CgroupParent || engineGroup(this.#core.opts));
-    const host = withStepLimits(
+    const host = withInstructionLimits(
       requested,
       spareBytesOf(memory, readUsedMemory(layout, path)),
       readFreeSwap(),
     );
     if (requested.Memory || requested.CgroupParent)
       return { host, start: (startContainer) => startContainer(), [Symbol.dispose]: () => undefined };
-    this.#steps += 1;
+    this.#instructions += 1;
     return {
       host: { ...host, CgroupParent: path },
       start: (startContainer) => this.#start(startContainer, host),
       [Symbol.dispose]: () => {
-        this.#steps -= 1;
-        if (this.#steps === 0) removeGroupIfEmpty(layout, path);
+        this.#instructions -= 1;
+        if (this.#instructions === 0) removeGroupIfEmpty(layout, path);
       },
     };
   }
@@ -80,7 +80,7 @@ export class BuildsGroup {
       if (memory)
         changeLimits(this.#group, { memory, ...(machine.swapLimit && memorySwap && { memorySwap }) });
     } catch (err) {
-      // cgroup v1 refuses a limit below what the running steps use.
+      // cgroup v1 refuses a limit below what the running instructions use.
       log.warn('cannot change the limits of all builds', { err });
     }
   }

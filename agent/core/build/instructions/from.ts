@@ -7,7 +7,7 @@ import type { BuiltStage } from '../build.ts';
 import { type Build, withInvalidArgument } from '../build.ts';
 import { contextOrImage } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
-import { copyStep } from './copy-step.ts';
+import { performCopy } from './copy.ts';
 
 /** What a stage starts from: an earlier stage, an image, the files of a named context, or nothing. */
 interface Base extends Partial<BuiltStage> {
@@ -34,7 +34,7 @@ export async function baseOf(build: Build, index: number, progress: ProgressSink
 
 /** Makes the files of a named context the first layer of a stage. */
 export async function copyBaseFolder(stage: StageBuild, from: string): Promise<void> {
-  await copyStep(stage, {
+  await performCopy(stage, {
     kind: 'copy',
     from,
     sources: [{ path: '/' }],
