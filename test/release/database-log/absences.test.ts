@@ -140,7 +140,8 @@ test.serial("the volume's files start and commit outside Shoal", async (t) => {
   rmSync(join(root.path, image.dataPath, 'postmaster.pid'));
   const control = (...args: string[]): Promise<string> =>
     runCommand([
-      ...['unshare', '--mount', 'sh', '-ec', AS_POSTGRES_IN, root.path, join(image.binPath, 'pg_ctl')],
+      'unshare',
+      ...['--mount', 'sh', '-ec', AS_POSTGRES_IN, root.path, join(image.binPath, 'pg_ctl')],
       ...['-w', '-t', '180', '-D', image.dataPath, '-l', '/tmp/log', ...args],
     ]);
   await control('-o', "-h '' -k /tmp", 'start');
