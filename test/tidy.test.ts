@@ -59,6 +59,7 @@ function rules(...sees: string[]): Module {
 const MODULES: Readonly<Record<string, Module>> = {
   proto: { sees: ['proto'] },
   'proto/base/ip.ts': { packages: ['ip-address'], pure: true },
+  'proto/base/user-pattern.ts': { packages: ['re2js'] },
   'proto/go-template': { pure: true },
   'proto/types': { sees: ['proto/go-template', 'proto/types', 'proto/base'], pure: true },
   'proto/rpc': { packages: ['@grpc/grpc-js', 'protobufjs/light.js'] },

@@ -80,8 +80,8 @@ async function list({ engine, cluster }: Networks, { query, version }: ApiReques
     .filter(({ ofCluster }) => !ofCluster)
     .map((record) => localNetworkView(engine, record, members));
   const shared = (await askCluster(() => cluster?.()?.list(), [], NO_MANAGER_CODES)) ?? [];
-  const byId = selectByRegExp([...local, ...shared], filters, 'id', ({ Id }) => [Id]);
-  const byName = selectByRegExp(byId, filters, 'name', ({ Name }) => [Name]);
+  const byId = await selectByRegExp([...local, ...shared], filters, 'id', ({ Id }) => [Id]);
+  const byName = await selectByRegExp(byId, filters, 'name', ({ Name }) => [Name]);
   return json(byName.filter((network) => isChosen(engine, network, filters)));
 }
 

@@ -49,7 +49,7 @@ export function volumeView(volume: VolumeInfo): Record<string, unknown> {
 async function list(engine: Engine, query: URLSearchParams): Promise<Reply> {
   const filters = parseFilters(query, ['dangling', 'driver', 'label', 'name']);
   const { volumes, warnings } = await engine.modules.volumeDrivers.list();
-  const named = selectByRegExp(volumes, filters, 'name', ({ name }) => [name]);
+  const named = await selectByRegExp(volumes, filters, 'name', ({ name }) => [name]);
   const chosen = named.filter((volume) => isChosen(engine, volume, filters));
   return json({ Volumes: chosen.map(volumeView), Warnings: warnings.length > 0 ? warnings : null });
 }

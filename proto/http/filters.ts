@@ -2,7 +2,7 @@ import { parseDuration } from '../base/duration.ts';
 import { invalid } from '../base/errors.ts';
 import { isJsonObject, maybeParseJson } from '../base/json.ts';
 import { parseBoolean } from '../base/text.ts';
-import { matchingTextsByRe2 } from '../base/user-pattern.ts';
+import { searchTexts } from '../base/user-pattern.ts';
 
 /** The `filters` parameter of a list or prune request: values by key. */
 export type Filters = ReadonlyMap<string, readonly string[]>;
@@ -46,16 +46,16 @@ export function matchesFilter(filters: Filters, key: string, test: (value: strin
  * Returns the items of which any text matches any of a filter's regular expressions; all items without that filter. An invalid
  * expression matches only an equal text.
  */
-export function selectByRegExp<T>(
+export async function selectByRegExp<T>(
   items: readonly T[],
   filters: Filters,
   key: string,
   textsOf: (item: T) => readonly string[],
-): readonly T[] {
+): Promise<readonly T[]> {
   const patterns = filters.get(key) ?? [];
   if (patterns.length === 0) return items;
   const texts = items.flatMap(textsOf);
-  const found = new Set([...patterns, ...matchingTextsByRe2(patterns, texts)]);
+  const found = new Set([...patterns, ...(await searchTexts(patterns, texts))]);
   return items.filter((item) => textsOf(item).some((text) => found.has(text)));
 }
 

@@ -59,7 +59,11 @@ export async function listContainers(
   checkWords(filters, 'status', STATUSES);
   checkWords(filters, 'health', HEALTHS);
   const ancestors = filters.has('ancestor') ? await ancestorIds(engine, filters) : undefined;
-  const chosen = selectByRegExp(engine.containers.all(), filters, 'name', ({ name }) => [name, `/${name}`])
+  const named = await selectByRegExp(engine.containers.all(), filters, 'name', ({ name }) => [
+    name,
+    `/${name}`,
+  ]);
+  const chosen = named
     .filter((container) => (all || container.isRunning) && isChosen(container, filters, engine))
     .filter((container) => ancestors === undefined || descendsFrom(engine, container, ancestors))
     .sort(compareAges)

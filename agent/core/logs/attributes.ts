@@ -59,6 +59,9 @@ type Attribute = readonly [name: string, value: string];
 function chosenBy(options: Options, option: string, all: readonly Attribute[]): Attribute[] {
   const pattern = patternOf(options, `${option}-regex`);
   const names = all.map(([name]) => name);
-  const chosen = [...(options[option]?.split(',') ?? []), ...(pattern ? matchingTexts(pattern, names) : [])];
-  return all.filter(([name]) => chosen.includes(name));
+  const chosen = new Set([
+    ...(options[option]?.split(',') ?? []),
+    ...(pattern ? matchingTexts(pattern, names) : []),
+  ]);
+  return all.filter(([name]) => chosen.has(name));
 }

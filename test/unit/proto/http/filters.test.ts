@@ -38,26 +38,63 @@ test('filters: one value of a key must match, but all labels must match', (t) =>
   t.false(lacksLabels(without, { x: '1' }));
 });
 
-function matches(pattern: string, text = 'web-1'): boolean {
-  return selectByRegExp([text], parse({ name: [pattern] }), 'name', (name) => [name]).length > 0;
+async function select(patterns: readonly string[], names: readonly string[]): Promise<readonly string[]> {
+  return await selectByRegExp(names, parse({ name: patterns }), 'name', (name) => [name]);
 }
 
-test('filters: a regular expression matches any part of a text; an invalid one matches nothing', (t) => {
+async function matches(pattern: string, text = 'web-1'): Promise<boolean> {
+  return (await select([pattern], [text])).length > 0;
+}
+
+const MANY_NAMES = Array.from({ length: 1_000 }, (_, index) => `shop_web.${index}.${'x'.repeat(25)}`);
+
+test('filters: a regular expression matches any part of a text; an invalid one matches nothing', async (t) => {
   for (const pattern of ['eb', '^web-\\d$', '(?i)^WEB', '(?P<kind>web|db)-[0-9]{1,64}'])
-    t.true(matches(pattern), pattern);
-  for (const pattern of ['^eb', '(']) t.false(matches(pattern), pattern);
+    t.true(await matches(pattern), pattern);
+  for (const pattern of ['^eb', '(', 'w{99999}']) t.false(await matches(pattern), pattern);
 });
 
-test('filters: a regular expression that would backtrack without end gets its result', (t) => {
+test('filters: a regular expression that would backtrack without end gets its result', async (t) => {
   for (const pattern of ['(.*)*[xy]', `${'.*a'.repeat(20)}[xy]`]) {
-    t.false(matches(pattern, 'a'.repeat(64)));
-    t.true(matches(pattern, `${'a'.repeat(64)}x`));
+    t.false(await matches(pattern, 'a'.repeat(64)));
+    t.true(await matches(pattern, `${'a'.repeat(64)}x`));
   }
 });
 
-test('filters: a regular expression has the syntax of Go', (t) => {
-  for (const pattern of ['^[[:alpha:]]+-\\pN\\z', 'w(?i)EB']) t.true(matches(pattern), pattern);
-  t.false(matches('web(?=-)'));
+test('filters: a regular expression has the syntax of Go', async (t) => {
+  for (const pattern of ['^[[:alpha:]]+-\\pN\\z', 'w(?i)EB', '^[\\pL\\pN-]{1,255}$'])
+    t.true(await matches(pattern), pattern);
+  t.false(await matches('web(?=-)'));
+});
+
+test('filters: a hundred names are found among many, while other work goes on', async (t) => {
+  const wanted = MANY_NAMES.slice(0, 100);
+  for (const patterns of [wanted, [`^(${wanted.join('|')})$`]]) {
+    let hasPaused = false;
+    setImmediate(() => (hasPaused = true));
+    t.deepEqual(await select(patterns, MANY_NAMES), wanted);
+    t.true(hasPaused);
+  }
+});
+
+test('filters: a regular expression is refused if it is long, or its repetitions or classes make it so', async (t) => {
+  const patterns = [
+    'a'.repeat(6_000),
+    '.{0,999}'.repeat(500),
+    `(${'ab'.repeat(500)}){1000}`,
+    '((a|bc|def){30}){30}',
+    `(?i)${'[\\pL\\P{Lu}]'.repeat(100)}`,
+    `(?i)[${'B-\u{1e942}'.repeat(100)}]`,
+  ];
+  for (const pattern of patterns)
+    await t.throwsAsync(matches(pattern), { code: 'INVALID_ARGUMENT', message: /^.{0,100} is too large/ });
+});
+
+test('filters: too much work is refused, for one name and for all together', async (t) => {
+  const refusal = { code: 'INVALID_ARGUMENT', message: /too much work/ };
+  await t.throwsAsync(matches('[ab]{999}x', 'a'.repeat(10_000)), refusal);
+  const patterns = Array.from({ length: 10 }, (_, index) => `[ab]{999}${index}`);
+  await t.throwsAsync(select(patterns, MANY_NAMES), refusal);
 });
 
 test('prune filters: a second time limit is refused', (t) => {

@@ -72,6 +72,16 @@ test('tags and attributes describe the container', (t) => {
   t.deepEqual(Object.fromEntries(attributes), { other: 'x', A: '1=2' });
 });
 
+test('patterns of attributes have the syntax of Go, and take linear time', (t) => {
+  const chosen = (pattern: string, name: string): string[] => {
+    const logged = container('json-file', { 'env-regex': pattern });
+    return [...logAttributes({ ...logged, config: { ...logged.config, Env: [`${name}=1`] } }).keys()];
+  };
+  t.deepEqual(chosen('^[[:upper:]]\\pL(?i)P\\z', 'App'), ['App']);
+  t.deepEqual(chosen('(.*)*[xy]', 'a'.repeat(64)), []);
+  t.throws(() => chosen('[ab]{999}x', 'a'.repeat(10_000)), { message: /too much work/ });
+});
+
 test('the file of a forwarding driver is limited', (t) => {
   t.like(logOptions(container('journald').hostConfig), { bytesMax: 20 * 2 ** 20, filesMax: 5 });
   const { hostConfig } = container('syslog', { 'cache-max-size': '1k', 'cache-max-file': '2' });
@@ -85,6 +95,8 @@ test('invalid log options are refused by name', (t) => {
     ['journald', { 'cache-disabled': 'true' }, /cache-disabled.*cache-max-size/],
     ['journald', { 'cache-max-size': 'big' }, /cache-max-size takes a number/],
     ['json-file', { 'env-regex': '(' }, /invalid value for env-regex/],
+    ['json-file', { 'env-regex': '^(?!SECRET)' }, /invalid value for env-regex/],
+    ['json-file', { 'labels-regex': '.{999}'.repeat(9) }, /invalid value for labels-regex.*too large/],
     ['syslog', { tag: '{{.ID' }, /template/],
     ['syslog', { 'syslog-address': 'logs:514' }, /invalid syslog-address "logs:514"/],
     ['syslog', { 'syslog-facility': '24' }, /invalid syslog facility/],
