@@ -1,6 +1,6 @@
 import type { LogRecord } from '../engine.ts';
 import { HEADER_PATTERN, MIDDLE, SECOND_MIDDLE_FROM, withGapsMarked } from './gaps.ts';
-import { copyOf, EARLIEST, STAMP_CHARS, type Stamp } from './kept/stamps.ts';
+import { EARLIEST, LATEST, type Span, STAMP_CHARS, type Stamp } from './kept/stamps.ts';
 
 /*
  * The log format that conmon writes, which is that of Kubernetes: `2026-11-21T09:17:12.162750287+00:00 stdout F
@@ -13,7 +13,8 @@ const TEXT_AT = FLAG_AT + 'F '.length;
 const [LETTER_E, LETTER_F] = [0x65, 0x46];
 const HEADER = new RegExp(HEADER_PATTERN, 'y');
 /** conmon gives the same time to all lines of one read, so one match usually covers many records. */
-const RECORDS_OF_ONE_TIME = new RegExp(`(${HEADER_PATTERN})[^\\n]*\\n(?:\\1[^\\n]*\\n)*`, 'g');
+const RECORDS_OF_ONE_TIME = new RegExp(`(${HEADER_PATTERN})[^\\n]*\\n(?:\\1[^\\n]*\\n)*`, 'y');
+const NEXT_HEADER = new RegExp(HEADER_PATTERN, 'g');
 
 /** A log record that may be a part of a line. */
 export interface ParsedRecord extends LogRecord {
@@ -77,10 +78,31 @@ function hasTime(bytes: Buffer, from: number, at: string | undefined): at is str
   return true;
 }
 
-/** Returns the latest time of the records that `parseRecords` would return, several times faster. */
-export function latestStampIn(bytes: Buffer): Stamp {
-  let latest = EARLIEST;
-  for (const [, header = ''] of bytes.toString('latin1').matchAll(RECORDS_OF_ONE_TIME))
-    if (header > latest) latest = header;
-  return copyOf(latest.slice(0, STAMP_CHARS));
+/** Returns the span of the times of the records that `parseRecords` would return, several times faster. */
+export function spanIn(bytes: Buffer): Span {
+  const text = bytes.toString('latin1');
+  // These are offsets, because a string for each record would cost more than the scan.
+  let [earliest, latest] = [-1, -1];
+  for (let at = 0; at < text.length;) {
+    RECORDS_OF_ONE_TIME.lastIndex = at;
+    if (RECORDS_OF_ONE_TIME.test(text)) {
+      if (latest < 0) earliest = at;
+      if (latest < 0 || !isBefore(bytes, at, latest)) latest = at;
+      else if (isBefore(bytes, at, earliest)) earliest = at;
+      at = RECORDS_OF_ONE_TIME.lastIndex;
+    } else {
+      NEXT_HEADER.lastIndex = at + 1;
+      at = NEXT_HEADER.exec(text)?.index ?? text.length;
+    }
+  }
+  if (latest < 0) return { earliest: LATEST, latest: EARLIEST };
+  const stampAt = (at: number): Stamp => bytes.toString('latin1', at, at + STAMP_CHARS);
+  return { earliest: stampAt(earliest), latest: stampAt(latest) };
+}
+
+/** Compares the times at two offsets. */
+function isBefore(bytes: Buffer, a: number, b: number): boolean {
+  let index = 0;
+  while (index < STAMP_CHARS - 1 && bytes[a + index] === bytes[b + index]) index++;
+  return (bytes[a + index] as number) < (bytes[b + index] as number);
 }

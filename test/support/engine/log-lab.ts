@@ -5,6 +5,7 @@ import { type CompressResult, compress } from '#agent/core/logs/kept/compress.ts
 import { type KeptLogLimits, keptLogLimits } from '#agent/core/logs/kept/limits.ts';
 import { LogQueue } from '#agent/core/logs/kept/queue.ts';
 import { type FoundRecord, type LogQuery, LogSearch } from '#agent/core/logs/kept/search/search.ts';
+import type { FileSpans } from '#agent/core/logs/kept/spans.ts';
 import { stampOfMs } from '#agent/core/logs/kept/stamps.ts';
 import type { LoggedTask, PresentTask } from '#agent/core/logs/kept/tasks.ts';
 
@@ -27,6 +28,7 @@ export class LogLab implements Disposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'shoal-kept-'));
   readonly queue = new LogQueue(this.folder);
   readonly #present = new Map<string, PresentTask>();
+  readonly #spans = new Map<string, FileSpans>();
   nowMs = Date.UTC(2026, 0);
 
   get present(): PresentTask[] {
@@ -68,14 +70,19 @@ export class LogLab implements Disposable {
   }
 
   open(query: Partial<LogQuery> = {}): LogSearch {
-    return new LogSearch(this.folder, { names: [], follow: false, ...query });
+    return new LogSearch(this.folder, { names: [], follow: false, ...query }, this.#spans);
   }
 
   /** Returns the lines up to now. `between` is called after each block. */
   round(search: LogSearch, between?: () => void): string[] {
     const found: FoundRecord[] = [];
     for (;;) {
-      const { records, isAtEnd } = search.step({ present: this.present, nowMs: this.nowMs, workMs: 0 });
+      const { records, isAtEnd, spans } = search.step({
+        present: this.present,
+        nowMs: this.nowMs,
+        workMs: 0,
+      });
+      for (const [id, scanned] of spans) this.#spans.set(id, scanned);
       found.push(...records.filter(({ data }) => data.length > 0));
       if (isAtEnd) return found.map(({ data }) => Buffer.from(data).toString());
       between?.();

@@ -4,10 +4,14 @@ import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlit
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { BLOCK_BYTES } from './log-file.ts';
 import type { FileKey } from './queue.ts';
-import { lastStampIn, type Stamp } from './stamps.ts';
+import { spanBetween } from './spans.ts';
+import { lastStampIn, type Span, type Stamp } from './stamps.ts';
 import { type LoggedTask, shareOf, type TaskFilter } from './tasks.ts';
 
-/** `files` has the bytes of each file that were handled. It outlives their blocks, so that no file is stored twice. */
+/**
+ * `files` has the bytes of each file that were handled. It outlives their blocks, so that no file is stored twice. `spans` is a
+ * table of its own, so that 0.6.0 can still add blocks. It has a row for every block up to some id.
+ */
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS tasks (id TEXT PRIMARY KEY, first TEXT NOT NULL, last TEXT NOT NULL, json TEXT NOT NULL) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS files (
@@ -15,12 +19,14 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS blocks (
     id INTEGER PRIMARY KEY, task TEXT NOT NULL, file TEXT NOT NULL, start INTEGER NOT NULL, end INTEGER NOT NULL,
     share TEXT NOT NULL, last TEXT NOT NULL, bytes INTEGER NOT NULL, data BLOB NOT NULL);
+  CREATE TABLE IF NOT EXISTS spans (block INTEGER PRIMARY KEY, earliest TEXT NOT NULL, latest TEXT NOT NULL);
   CREATE INDEX IF NOT EXISTS blocks_of_file ON blocks (task, file, start, end);
   CREATE INDEX IF NOT EXISTS blocks_of_share ON blocks (share, last, bytes);
   CREATE INDEX IF NOT EXISTS tasks_by_last ON tasks (last);
   CREATE INDEX IF NOT EXISTS files_by_age ON files (handled_at);
   CREATE TRIGGER IF NOT EXISTS last_block AFTER DELETE ON blocks
     WHEN NOT EXISTS (SELECT 1 FROM blocks WHERE task = old.task) BEGIN DELETE FROM tasks WHERE id = old.task; END;
+  CREATE TRIGGER IF NOT EXISTS span_of_block AFTER DELETE ON blocks BEGIN DELETE FROM spans WHERE block = old.id; END;
 `;
 const WRITING = `
   PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 4194304;
@@ -30,11 +36,17 @@ const ROW_BYTES = 1024;
 const ZSTD = { params: { [constants.ZSTD_c_compressionLevel]: 3, [constants.ZSTD_c_checksumFlag]: 1 } };
 const BUSY_MS_MAX = 2_000;
 
-/** The stored bytes of a file. */
+/** A file, and the offset after its last byte. */
 export interface FileRange {
   readonly name: Stamp;
+  readonly end: number;
+}
+
+export interface StoredBlock {
   readonly start: number;
   readonly end: number;
+  /** Undefined until the block is scanned. */
+  readonly span: Span | undefined;
 }
 
 export interface StoredTask {
@@ -73,7 +85,7 @@ export class BlockStore implements Disposable {
     if (!existsSync(databaseFiles(folder)[0])) return undefined;
     using stack = new DisposableStack();
     const store = stack.use(new BlockStore(folder, (database) => database.exec('PRAGMA query_only = 1')));
-    if (store.#all(`SELECT 1 FROM sqlite_schema WHERE name = 'blocks'`).length === 0) return undefined;
+    if (!store.#hasTable('blocks')) return undefined;
     stack.move();
     return store;
   }
@@ -97,11 +109,27 @@ export class BlockStore implements Disposable {
     return this.#prepared('SELECT first, json FROM tasks WHERE id = ?').all(id).map(storedTask);
   }
 
+  /** Returns the files in the order in which they were stored. */
   filesOf(taskId: string): FileRange[] {
     return this.#all(
-      'SELECT file AS name, min(start) AS start, max(end) AS end FROM blocks WHERE task = ? GROUP BY file',
+      'SELECT file AS name, max(end) AS end FROM blocks WHERE task = ? GROUP BY file ORDER BY min(id)',
       taskId,
     );
+  }
+
+  /** Returns the blocks of a file that end after `from`, and not after `to`. */
+  blocksOf({ taskId, name }: FileKey, from: number, to: number): StoredBlock[] {
+    const rows = this.#hasTable('spans')
+      ? 'blocks LEFT JOIN spans ON block = id'
+      : 'blocks, (SELECT NULL AS earliest, NULL AS latest)';
+    return this.#all<{ start: number; end: number; earliest: Stamp | null; latest: Stamp }>(
+      `SELECT start, end, earliest, latest FROM ${rows} WHERE task = ? AND file = ? AND end > ? AND end <= ? ORDER BY start`,
+      ...[taskId, name, from, to],
+    ).map(({ start, end, earliest, latest }) => ({
+      start,
+      end,
+      span: earliest === null ? undefined : { earliest, latest },
+    }));
   }
 
   /** Returns the bytes from an offset to the end of its block; undefined if that is not stored. */
@@ -169,6 +197,27 @@ export class BlockStore implements Disposable {
     );
   }
 
+  /** Notes the spans of the oldest blocks that have none, for about `bytesMax` of output. Returns true if more are left. */
+  scanBlocks(bytesMax: number): boolean {
+    for (let left = bytesMax; ;) {
+      const [block] = this.#all<FileKey & { id: number; start: number; end: number }>(
+        `SELECT id, task AS taskId, file AS name, start, end FROM blocks
+         WHERE id > (SELECT coalesce(max(block), 0) FROM spans) ORDER BY id LIMIT 1`,
+      );
+      if (block === undefined || left <= 0) return block !== undefined;
+      const { id, taskId, start, end } = block;
+      const { earliest, latest } = spanBetween((offset) => this.readFrom(block, offset), start, end);
+      this.#all('INSERT INTO spans VALUES (?, ?, ?)', id, earliest, latest);
+      this.#all(
+        'UPDATE tasks SET first = min(first, ?), last = max(last, ?) WHERE id = ?',
+        earliest,
+        latest,
+        taskId,
+      );
+      left -= end - start + ROW_BYTES;
+    }
+  }
+
   /** Returns the bytes on disk and the time of the oldest block, for each key of `shareOf`. */
   shares(): { readonly share: string; readonly bytes: number; readonly oldest: Stamp }[] {
     return this.#all('SELECT share, sum(bytes) AS bytes, min(last) AS oldest FROM blocks GROUP BY share');
@@ -194,6 +243,10 @@ export class BlockStore implements Disposable {
 
   [Symbol.dispose](): void {
     this.#database.close();
+  }
+
+  #hasTable(name: string): boolean {
+    return this.#all('SELECT 1 FROM sqlite_schema WHERE name = ?', name).length > 0;
   }
 
   #all<Row>(sql: string, ...values: SQLInputValue[]): Row[] {

@@ -14,6 +14,8 @@ const TURN_BYTES = 16 * BLOCK_BYTES;
 /** Limits of one transaction. */
 const ROUND_BYTES = 8 * TURN_BYTES;
 const ROUND_FILES = 1_000;
+/** More than a round stores, so that the scan catches up with blocks that have no span. */
+const SCAN_BYTES = 3 * ROUND_BYTES;
 /** A file is queued again if the daemon was killed while it removed the container. The next daemon repeats that at its start. */
 const REMEMBER_FILES_MS = 24 * 3_600_000;
 
@@ -26,7 +28,7 @@ export interface CompressJob {
 }
 
 export interface CompressResult {
-  /** Whether files of the job are still in the queue. */
+  /** Whether files of the job are still in the queue, or blocks are still to be scanned. */
   readonly hasMore: boolean;
   /** Time of the oldest block; undefined if there is none. */
   readonly oldestMs: number | undefined;
@@ -52,12 +54,13 @@ export function compress(job: CompressJob): CompressResult {
   const services = waitingByService(job, queue, losses);
   try {
     using store = BlockStore.forWriting(job.folder);
-    const { done, oldestMs } = store.transaction(() => ({
+    const { done, oldestMs, hasUnscanned } = store.transaction(() => ({
       done: storeRound(services, { store, queue, losses, now: stampOfMs(job.nowMs) }),
       oldestMs: applyLimits(store, job),
+      hasUnscanned: store.scanBlocks(SCAN_BYTES),
     }));
     for (const key of done) queue.remove(key);
-    return { hasMore: done.length < services.flat().length, oldestMs, losses };
+    return { hasMore: hasUnscanned || done.length < services.flat().length, oldestMs, losses };
   } catch (error) {
     return { oldestMs: 0, ...recover(error, job, queue) };
   }

@@ -6,6 +6,7 @@ import { databaseFiles } from './block-store.ts';
 import { type KeeperModules, type KeeperOpts, LogKeeper } from './keeper.ts';
 import { LogQueue } from './queue.ts';
 import type { FoundRecord, LogQuery, StepFacts, StepResult } from './search/search.ts';
+import type { FileSpans } from './spans.ts';
 import { taskFilter } from './tasks.ts';
 import { LogThread, type SearchStep } from './thread.ts';
 
@@ -23,6 +24,8 @@ export class KeptLogs implements AsyncDisposable {
   readonly #folder: string;
   readonly #modules: KeeperModules;
   readonly #searches = new Set<LogThread>();
+  /** By the id of the task. It outlives the threads that scan for it. */
+  readonly #spans = new Map<string, FileSpans>();
 
   constructor(opts: KeeperOpts, modules: KeeperModules) {
     this.keeper = new LogKeeper(opts, modules);
@@ -58,7 +61,9 @@ export class KeptLogs implements AsyncDisposable {
       signal.removeEventListener('abort', end);
       this.#searches.delete(thread);
     });
-    let first: Pick<SearchStep, 'start'> = { start: { folder: this.#folder, query } };
+    let first: Pick<SearchStep, 'start'> = {
+      start: { folder: this.#folder, query, spans: this.#spansFor(query) },
+    };
     yield* this.#steps(query, STEP_MS, signal, (facts) => {
       const cancel = timerWithoutStalls(
         this.#modules.clock,
@@ -99,6 +104,19 @@ export class KeptLogs implements AsyncDisposable {
     ]);
   }
 
+  /** Returns what is known of the selected tasks, and forgets the tasks that have no container. */
+  #spansFor(query: LogQuery): Map<string, FileSpans> {
+    const present = new Map(this.#modules.presentTasks().map(({ task }) => [task.id, task]));
+    const isSelected = taskFilter(query);
+    const selected = new Map<string, FileSpans>();
+    for (const [id, spans] of this.#spans) {
+      const task = present.get(id);
+      if (task === undefined) this.#spans.delete(id);
+      else if (isSelected(task)) selected.set(id, spans);
+    }
+    return selected;
+  }
+
   async *#steps(
     query: LogQuery,
     workMs: number,
@@ -110,7 +128,11 @@ export class KeptLogs implements AsyncDisposable {
     for (;;) {
       signal.throwIfAborted();
       const present = presentTasks().filter(({ task }) => isSelected(task));
-      const { records, isAtEnd } = await step({ present, workMs, nowMs: clock.wallMs() });
+      const { records, isAtEnd, spans } = await step({ present, workMs, nowMs: clock.wallMs() });
+      for (const { task } of present) {
+        const scanned = spans.get(task.id);
+        if (scanned) this.#spans.set(task.id, scanned);
+      }
       if (records.length > 0) yield records;
       if (isAtEnd && !query.follow) return;
       if (isAtEnd) await clock.sleep(FOLLOW_EVERY_MS, signal);

@@ -12,6 +12,22 @@ export function release({ buffer }: Uint8Array): void {
   (buffer as ArrayBuffer).transfer(0);
 }
 
+/** Returns the bytes of a file from an offset to the end of its block, if it has them. */
+export type ReadFrom = (offset: number) => Buffer | undefined;
+
+/** Returns the bytes between two offsets, up to the first that is missing. They can be released. */
+export function readRange(read: ReadFrom, start: number, end: number): Buffer {
+  const bytes = Buffer.allocUnsafeSlow(end - start);
+  let filled = 0;
+  while (filled < bytes.length) {
+    const part = read(start + filled);
+    if (!part?.length) break;
+    filled += part.copy(bytes, filled);
+    release(part);
+  }
+  return bytes.subarray(0, filled);
+}
+
 /** An open file of conmon. Its calls are synchronous. */
 export class LogFile implements Disposable {
   readonly #fd: number;

@@ -12,6 +12,16 @@ const NEWLINE = 0x0a;
 const NS_PER_MS = 1_000_000n;
 const YEAR_10000_MS = Date.UTC(10_000, 0);
 
+/** The times from one to another, including both. It is empty if `earliest` is the later one. */
+export interface Span {
+  readonly earliest: Stamp;
+  readonly latest: Stamp;
+}
+
+export function overlaps(a: Span, b: Span): boolean {
+  return a.earliest <= b.latest && b.earliest <= a.latest;
+}
+
 export function stampOfNs(ns: bigint): Stamp {
   const ms = Number(ns / NS_PER_MS);
   if (ms >= YEAR_10000_MS) return LATEST;

@@ -4,7 +4,7 @@ import type { LogQuery, StepFacts, StepResult } from './search/search.ts';
 
 export interface SearchStep extends StepFacts {
   /** Given with the first step. */
-  readonly start?: { readonly folder: string; readonly query: LogQuery };
+  readonly start?: { readonly folder: string; readonly query: LogQuery; readonly spans: StepResult['spans'] };
 }
 
 /** The calls that a thread answers. */

@@ -17,7 +17,7 @@ const CALLS: ThreadCalls = {
   search({ start, ...facts }) {
     if (start) {
       setPriority(Math.min(19, getPriority() + SEARCH_NICENESS));
-      search = new LogSearch(start.folder, start.query);
+      search = new LogSearch(start.folder, start.query, start.spans);
     }
     assert(search, 'the first step starts the search');
     return search.step(facts);

@@ -1,4 +1,4 @@
-import { latestStampIn } from '../format.ts';
+import { spanIn } from '../format.ts';
 import { EARLIEST, later, type Stamp } from '../kept/stamps.ts';
 import type { OpenLog } from './open-log.ts';
 
@@ -32,7 +32,7 @@ export async function* offsetOfTime(file: OpenLog, since: Stamp): AsyncGenerator
     if (bytes.length === 0) return undefined;
     // Another search may have added this piece meanwhile.
     if (last === lastOf(marks))
-      add(marks, { offset: last.offset + bytes.length, latest: later(last.latest, latestStampIn(bytes)) });
+      add(marks, { offset: last.offset + bytes.length, latest: later(last.latest, spanIn(bytes).latest) });
     yield [];
   }
   return (marks.findLast(({ latest }) => latest < since) ?? FILE_START).offset;

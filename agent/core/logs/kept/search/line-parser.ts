@@ -1,6 +1,7 @@
 import { MIDDLE, SECOND_MIDDLE_FROM, withGapsMarked } from '../../gaps.ts';
 import { BLOCK_BYTES } from '../log-file.ts';
 import { copyOf, EARLIEST, STAMP_CHARS, type Stamp } from '../stamps.ts';
+import type { Block } from './blocks.ts';
 
 const STREAM_AT = MIDDLE.length;
 const FLAG_AT = '+00:00 stdout '.length;
@@ -45,9 +46,12 @@ export class LineParser {
     return lines;
   }
 
-  /** Forgets a record that was cut off. A line may continue in the next file, but a record cannot. */
-  beginFile(): void {
-    this.#rest = '';
+  /** Like `push`, but first forgets what cannot continue in the block. A line may continue in the next file, but a record cannot. */
+  pushBlock(block: Block, bytes: Buffer, accepts: (line: Line) => boolean): Line[] {
+    const isAfterGap = block.isAfterGap || bytes.length < block.bytes;
+    if (isAfterGap) this.#begun.fill(undefined);
+    if (isAfterGap || block.offset === 0) this.#rest = '';
+    return this.push(bytes, accepts);
   }
 
   /** Returns the unfinished lines, and forgets them. */

@@ -1,13 +1,14 @@
 import type { FoundLine, LineConditions, TaskSelection } from '#proto/types/log-search.ts';
 import { BlockStore, type StoredTask } from '../block-store.ts';
 import { LogQueue } from '../queue.ts';
+import type { FileSpans } from '../spans.ts';
 import { EARLIEST, LATEST, later, type Stamp, stampOfMs, stampOfNs } from '../stamps.ts';
 import { type LoggedTask, type PresentTask, type TaskFilter, taskFilter } from '../tasks.ts';
 import { Cursor } from './cursor.ts';
 import { type LineFilter, lineFilter } from './line-filter.ts';
 import { type Line, textOf } from './line-parser.ts';
 import { StepPool } from './step-pool.ts';
-import { findTailStart } from './tail.ts';
+import { seekTail } from './tail.ts';
 import { type LogPlaces, TaskLog } from './task-log.ts';
 
 export interface LogQuery extends TaskSelection, LineConditions {
@@ -46,6 +47,8 @@ export interface StepResult {
   readonly records: readonly FoundRecord[];
   /** All lines up to a recent time were returned. With `follow`, the next step continues from there. */
   readonly isAtEnd: boolean;
+  /** What the step has scanned, by the id of the task. Later searches need not repeat it. */
+  readonly spans: ReadonlyMap<string, FileSpans>;
 }
 
 const STEP_BYTES = 128 * 1024;
@@ -57,8 +60,8 @@ const NO_DATA = new Uint8Array();
 const ENCODER = new TextEncoder();
 
 /**
- * A scan through the logs of tasks, in short synchronous steps. It works in rounds: each merges the lines up to the time at which
- * it began, so that it ends even if a task writes faster than it reads.
+ * A scan through the logs of tasks, in short synchronous steps. It lists each log once, or follows in rounds that each merge
+ * the lines up to the time at which they began. Both end even if a task writes faster than the search reads.
  */
 export class LogSearch implements Disposable {
   readonly #folder: string;
@@ -68,6 +71,9 @@ export class LogSearch implements Disposable {
   readonly #until: Stamp;
   readonly #places: LogPlaces;
   #since: Stamp;
+  /** For lines that are written while the search follows. A beginning in the past does not apply: the clock may be set before it. */
+  #newSince: Stamp | undefined;
+  #scanned = new Map<string, FileSpans>();
   #store: BlockStore | undefined;
   #present = new Map<string, PresentTask>();
   #cursors = new Map<string, Cursor>();
@@ -79,7 +85,7 @@ export class LogSearch implements Disposable {
   #progress = EARLIEST;
   #pool = new StepPool();
 
-  constructor(folder: string, query: LogQuery) {
+  constructor(folder: string, query: LogQuery, spans: ReadonlyMap<string, FileSpans> = new Map()) {
     const { sinceNs, untilNs } = query;
     this.#folder = folder;
     this.#query = query;
@@ -91,6 +97,8 @@ export class LogSearch implements Disposable {
       present: (id) => this.#present.get(id),
       queue: new LogQueue(folder),
       store: () => (this.#store ??= BlockStore.forReading(this.#folder)),
+      spansOf: (id) => spans.get(id),
+      noteSpans: (id, scanned) => this.#scanned.set(id, scanned),
     };
   }
 
@@ -102,7 +110,7 @@ export class LogSearch implements Disposable {
   step({ present, nowMs, workMs }: StepFacts): StepResult {
     this.#present = new Map(present.map((one) => [one.task.id, one]));
     [this.#nowMs, this.#ahead] = [nowMs, stampOfMs(nowMs + AHEAD_MS_MAX)];
-    this.#pool = new StepPool();
+    [this.#pool, this.#scanned] = [new StepPool(), new Map()];
     this.#round ??= this.#runRound();
     const endMs = performance.now() + workMs;
     const records: FoundRecord[] = [];
@@ -110,14 +118,14 @@ export class LogSearch implements Disposable {
       const { done, value } = this.#round.next();
       if (done) {
         this.#round = undefined;
-        return { records, isAtEnd: true };
+        return { records, isAtEnd: true, spans: this.#scanned };
       }
       if (value !== undefined) bytes += value.data.length + value.at.length;
       if (value !== undefined) records.push(value);
       else if (performance.now() >= endMs) break;
     }
-    const isBacklog = this.#lastRoundMs === undefined;
-    return { records: isBacklog ? [...records, markAt(this.#progress, true)] : records, isAtEnd: false };
+    if (this.#lastRoundMs === undefined) records.push(markAt(this.#progress, true));
+    return { records, isAtEnd: false, spans: this.#scanned };
   }
 
   [Symbol.dispose](): void {
@@ -128,12 +136,13 @@ export class LogSearch implements Disposable {
   *#runRound(): Generator<FoundRecord | undefined, void> {
     const beganMs = this.#nowMs;
     const end = stampOfMs(beganMs + 1);
-    const isLate = (at: Stamp): boolean => at > this.#until || (at >= end && at < this.#ahead);
+    const isLate = (at: Stamp): boolean => this.#query.follow && at >= end && at < this.#ahead;
     const isBacklog = this.#lastRoundMs === undefined;
-    this.#updateCursors();
+    this.#newSince ??= this.#since > end ? this.#since : EARLIEST;
+    this.#updateCursors(this.#newSince);
     let skipped = isBacklog ? yield* this.#applyTail(end, isLate) : 0;
     for (const found of this.#merged(isLate))
-      yield found === undefined || skipped-- > 0
+      yield found === undefined || (found.line.at === this.#since && skipped-- > 0)
         ? undefined
         : this.#recordOf(found.task, found.line, isBacklog);
     yield* this.#damageWarnings(isBacklog);
@@ -156,25 +165,28 @@ export class LogSearch implements Disposable {
   }
 
   /** Lists the tasks that may have new lines, in the order of `TaskLog`'s places. */
-  #updateCursors(): void {
+  #updateCursors(newSince: Stamp): void {
     const { queue } = this.#places;
     const present = [...this.#present.values()].map(({ task }) => task);
     const { taskId } = this.#query;
     const queued = queue
       .list()
       .flatMap((key) => ((taskId ?? key.taskId) === key.taskId && queue.taskOf(key)) || []);
-    const stored = this.#storedTasks();
-    const cursorOf = ({ task, first }: StoredTask): [string, Cursor] => [
-      task.id,
-      this.#cursors.get(task.id) ?? new Cursor(task, first, new TaskLog(task.id, this.#places), this.#query),
-    ];
-    const unstored = [...queued, ...present]
-      .filter((task) => this.#isSelected(task))
-      .map((task) => ({
-        task,
-        first: EARLIEST,
-      }));
-    this.#cursors = new Map([...stored, ...unstored].map(cursorOf));
+    const cursorOf = ({ task, first }: StoredTask, earliest: Stamp): [string, Cursor] => {
+      const range = { earliest, latest: this.#until };
+      const opts = { query: this.#query, matches: this.#matches, first, range, newSince };
+      return [
+        task.id,
+        this.#cursors.get(task.id) ?? new Cursor(task, new TaskLog(task.id, this.#places), opts),
+      ];
+    };
+    const unstoredSince = this.#lastRoundMs === undefined ? this.#since : newSince;
+    this.#cursors = new Map([
+      ...this.#storedTasks().map((stored) => cursorOf(stored, this.#since)),
+      ...[...queued, ...present]
+        .filter((task) => this.#isSelected(task))
+        .map((task) => cursorOf({ task, first: EARLIEST }, unstoredSince)),
+    ]);
   }
 
   #storedTasks(): StoredTask[] {
@@ -188,18 +200,11 @@ export class LogSearch implements Disposable {
   /** Moves the beginning to the last `tail` lines. Returns the number of lines to skip there. */
   *#applyTail(end: Stamp, isLate: (at: Stamp) => boolean): Generator<undefined, number> {
     const { tail: count } = this.#query;
-    if (count === 0) this.#since = later(end, this.#since);
-    if (!count) return 0;
+    if (count === undefined) return 0;
+    const since = count === 0 ? later(end, this.#since) : this.#since;
+    const accepts = (line: Line): boolean => line.at <= this.#until && this.#matches(line);
     // With the newest tasks first, one block of each other task shows that it is too old.
-    const logs = [...this.#cursors.values()].reverse().map(({ log }) => log);
-    const flushes = (log: TaskLog): boolean => this.#flushes(log);
-    const start = yield* findTailStart(logs, {
-      count,
-      since: this.#since,
-      isLate,
-      accepts: this.#matches,
-      flushes,
-    });
+    const start = yield* seekTail([...this.#cursors.values()].reverse(), { count, since, isLate, accepts });
     this.#since = start.since;
     // The managers cut the surplus, because they count the lines of context, too.
     return this.#query.before || this.#query.after ? 0 : start.skipped;
@@ -207,22 +212,16 @@ export class LogSearch implements Disposable {
 
   /** Yields the lines of all cursors by time. A cursor reads when its bound is reached, so tasks that never overlap share memory. */
   *#merged(isLate: (at: Stamp) => boolean): Generator<{ task: LoggedTask; line: Line } | undefined> {
-    const accepts = (line: Line): boolean => line.at >= this.#since && this.#matches(line);
     const queue = [...this.#cursors.values()].sort((a, b) => (a.bound > b.bound ? -1 : 1));
     if (!this.#query.follow) this.#cursors.clear();
     for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
       if (isLate(cursor.bound)) continue;
       if (cursor.bound > this.#progress && cursor.bound < this.#ahead) this.#progress = cursor.bound;
       const line = cursor.take();
-      const goesOn = line !== undefined || cursor.readMore(this.#since, accepts, this.#flushes(cursor.log));
+      const goesOn = line !== undefined || (yield* cursor.readMore());
       if (goesOn) insertByBound(queue, cursor);
       yield line && { task: cursor.task, line };
     }
-  }
-
-  /** Whether a line without a newline is returned at the end of a log, instead of waiting for its rest. */
-  #flushes(log: TaskLog): boolean {
-    return !this.#query.follow || !log.isRunning;
   }
 
   #recordOf(task: LoggedTask, line: Line, isBacklog: boolean): FoundRecord {

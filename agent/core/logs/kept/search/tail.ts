@@ -1,19 +1,19 @@
 import { release } from '../log-file.ts';
-import { copyOf, firstStampIn, type Stamp } from '../stamps.ts';
+import { copyOf, EARLIEST, firstStampIn, later, type Stamp } from '../stamps.ts';
+import { planReading } from './blocks.ts';
+import type { Cursor, Listing } from './cursor.ts';
 import type { LineFilter } from './line-filter.ts';
 import { type Line, LineParser } from './line-parser.ts';
-import { type Block, leadInOf, type TaskLog } from './task-log.ts';
 
 /** Logs are read backwards in windows that double up to this many blocks. Each window costs one block more. */
 const WINDOW_BLOCKS_MAX = 32;
 
 export interface TailQuery {
-  /** At least 1. */
   readonly count: number;
   readonly since: Stamp;
+  /** Such lines are returned in a later round, and do not count. */
   readonly isLate: (at: Stamp) => boolean;
   readonly accepts: LineFilter;
-  readonly flushes: (log: TaskLog) => boolean;
 }
 
 /** Where the last lines begin: at a time, after some lines that have the same time. */
@@ -22,45 +22,58 @@ export interface TailStart {
   readonly skipped: number;
 }
 
-/** Finds where the last lines of all logs together begin. Keeps only their times, and pauses after each block. */
-export function* findTailStart(logs: readonly TaskLog[], query: TailQuery): Generator<undefined, TailStart> {
+interface ScannedLog extends Listing {
+  readonly cursor: Cursor;
+  /** The time of the latest selected line, by the index of its block. */
+  readonly latest: Map<number, Stamp>;
+}
+
+/** Moves the cursors to the last lines of all logs together. Keeps only their times, and pauses after each block. */
+export function* seekTail(cursors: readonly Cursor[], query: TailQuery): Generator<undefined, TailStart> {
   const newest = new NewestTimes(query.count, query.since);
-  for (const log of logs) {
-    const blocks = log.blocks();
-    // A log whose last block is not late needs no bisection.
-    const isEarly = (at: Stamp): boolean => !query.isLate(at);
-    const isWhole = log.countEarly(blocks.slice(-1), isEarly, true) === 1;
-    let end = isWhole ? blocks.length : log.countEarly(blocks, isEarly, true);
+  const logs: ScannedLog[] = [];
+  for (const cursor of cursors) {
+    const log = { ...(yield* cursor.list()), cursor, latest: new Map<number, Stamp>() };
+    logs.push(log);
+    let end = query.count === 0 ? 0 : log.wanted.length;
     for (let size = 1; end > 0; size = Math.min(2 * size, WINDOW_BLOCKS_MAX)) {
       const start = Math.max(0, end - size);
-      const first = yield* scanWindow(log, blocks, { start, end }, query, newest);
-      end = first !== undefined && first < newest.trim().since ? 0 : start;
+      const first = yield* scanWindow(log, log.wanted.slice(start, end), query, newest);
+      end = first !== undefined && newest.isFull && first < newest.trim().since ? 0 : start;
     }
+    yield;
   }
-  return newest.trim();
+  const start = newest.trim();
+  for (const { cursor, blocks, wanted, latest } of logs) {
+    const from = wanted.findIndex(
+      (index) => latest.has(index) && (latest.get(index) as Stamp) >= start.since,
+    );
+    cursor.begin({ blocks, wanted: from < 0 ? [] : wanted.slice(from) }, start.since);
+  }
+  return start;
 }
 
 /** Notes the selected lines that end in some blocks. Returns the time of their first record. */
 function* scanWindow(
-  log: TaskLog,
-  blocks: readonly Block[],
-  { start, end }: { readonly start: number; readonly end: number },
-  { accepts, isLate, flushes }: TailQuery,
+  { cursor, blocks, latest }: ScannedLog,
+  indexes: readonly number[],
+  { accepts, isLate }: TailQuery,
   newest: NewestTimes,
 ): Generator<undefined, Stamp | undefined> {
   const parser = new LineParser();
-  const isSelected = (line: Line): boolean => newest.wants(line.at) && !isLate(line.at) && accepts(line);
+  const isSelected = (line: Line): boolean => newest.wants(line.at) && accepts(line);
   let first: Stamp | undefined;
-  for (let index = leadInOf(blocks, start); index < end; index++) {
-    const position = blocks[index] as Block;
-    const { bytes } = log.read(position);
-    if (position.offset === 0) parser.beginFile();
-    newest.add(parser.push(bytes, index < start ? () => false : isSelected));
-    if (index >= start) first ??= firstStampIn(bytes);
+  for (const block of planReading(blocks, indexes)) {
+    const bytes = cursor.log.read(block);
+    const lines = parser.pushBlock(block, bytes, block.isLeadIn ? () => false : isSelected);
+    if (block.index === blocks.length - 1 && cursor.flushes) lines.push(...parser.flush().filter(isSelected));
+    newest.add(lines.filter(({ at }) => !isLate(at)));
+    if (lines.length > 0)
+      latest.set(block.index, copyOf(lines.reduce((all, { at }) => later(all, at), EARLIEST)));
+    if (!block.isLeadIn) first ??= firstStampIn(bytes);
     release(bytes);
     yield;
   }
-  if (end === blocks.length && flushes(log)) newest.add(parser.flush().filter(isSelected));
   return first;
 }
 
@@ -74,6 +87,10 @@ class NewestTimes {
   constructor(count: number, since: Stamp) {
     this.#count = count;
     this.#since = since;
+  }
+
+  get isFull(): boolean {
+    return this.#total >= this.#count;
   }
 
   wants(at: Stamp): boolean {
@@ -90,7 +107,7 @@ class NewestTimes {
   }
 
   trim(): TailStart {
-    if (this.#total < this.#count) return { since: this.#since, skipped: 0 };
+    if (!this.isFull) return { since: this.#since, skipped: 0 };
     for (const [at, lines] of [...this.#lines].sort(([a], [b]) => (a < b ? -1 : 1))) {
       this.#since = at;
       if (this.#total - lines < this.#count) break;

@@ -1,34 +1,22 @@
-import type { BlockStore, FileRange } from '../block-store.ts';
-import { BLOCK_BYTES, LogFile } from '../log-file.ts';
+import type { BlockStore, FileRange, StoredBlock } from '../block-store.ts';
+import { BLOCK_BYTES, LogFile, type ReadFrom, readRange } from '../log-file.ts';
 import type { LogQueue } from '../queue.ts';
-import { firstStampIn, type Stamp } from '../stamps.ts';
+import { type FileSpans, spanBetween } from '../spans.ts';
+import type { Span, Stamp } from '../stamps.ts';
 import type { PresentTask } from '../tasks.ts';
+import type { Block } from './blocks.ts';
 
-/** A byte of a task's log. It stays valid when its file is rotated or compressed. */
-export interface LogPosition {
-  readonly name: Stamp;
-  readonly offset: number;
-}
-
-export interface Block extends LogPosition {
-  readonly bytes: number;
-}
-
-/**
- * Returns the index at which reading must begin, so that the lines that end in a block are whole. That fails only for a line
- * that stays unfinished while the task writes more than a block to its other stream.
- */
-export function leadInOf(blocks: readonly Block[], index: number): number {
-  let from = Math.max(0, index);
-  for (let bytes = 0; from > 0 && bytes < BLOCK_BYTES;) bytes += blocks[--from]?.bytes ?? 0;
-  return from;
-}
-
-/** The three places of a log. */
+/** The three places of a log, and what is known of the files in the first two. */
 export interface LogPlaces {
   readonly present: (taskId: string) => PresentTask | undefined;
   readonly queue: LogQueue;
   readonly store: () => BlockStore | undefined;
+  readonly spansOf: (taskId: string) => FileSpans | undefined;
+  readonly noteSpans: (taskId: string, spans: FileSpans) => void;
+}
+
+interface ListedFile extends FileRange {
+  readonly isStored?: true;
 }
 
 /**
@@ -38,6 +26,7 @@ export interface LogPlaces {
 export class TaskLog {
   readonly #taskId: string;
   readonly #places: LogPlaces;
+  #listed: readonly ListedFile[] = [];
 
   constructor(taskId: string, places: LogPlaces) {
     this.#taskId = taskId;
@@ -48,57 +37,83 @@ export class TaskLog {
     return this.#places.present(this.#taskId)?.isRunning ?? false;
   }
 
-  /** Returns the files from the oldest to the newest. */
-  files(): FileRange[] {
-    const { queue } = this.#places;
+  /**
+   * Returns the blocks that no earlier call has, in the order in which they were written. With `scans`, the full blocks of
+   * uncompressed files have spans too, and it pauses after each that it must scan for that.
+   */
+  *newBlocks(scans: boolean): Generator<undefined, Block[]> {
+    const ends = new Map(this.#listed.map(({ name, end }) => [name, end]));
+    this.#listed = this.#files();
+    const spans = scans ? yield* this.#scan(this.#listed.filter(({ isStored }) => !isStored)) : undefined;
+    return this.#listed.flatMap((file) => {
+      const from = ends.get(file.name) ?? 0;
+      const parts = from < file.end ? this.#partsOf(file, from, spans?.get(file.name)) : [];
+      return parts.map(({ start, end, span }, index) => {
+        const offset = Math.max(from, start);
+        const isAfterGap = offset > (parts[index - 1]?.end ?? from);
+        return { name: file.name, offset, bytes: end - offset, span, isAfterGap };
+      });
+    });
+  }
+
+  /** Returns the bytes of a block; fewer if it was removed meanwhile. */
+  read({ name, offset, bytes }: Block): Buffer {
+    return readRange(this.#readerOf(name), offset, offset + bytes);
+  }
+
+  /** A name is a time, so only the files of the queue, which have no other order, are sorted by it. */
+  #files(): ListedFile[] {
+    const { queue, store } = this.#places;
     using current = this.#openCurrent();
     const name = current?.name();
-    const queued = queue.list().filter(({ taskId }) => taskId === this.#taskId);
-    const all = [
-      ...(current && name !== undefined ? [{ name, start: 0, end: current.size }] : []),
-      ...queued
-        .map((key) => ({ name: key.name, start: 0, end: queue.sizeOf(key) }))
-        .filter(({ end }) => end > 0),
-      ...(this.#places.store()?.filesOf(this.#taskId) ?? []),
-    ];
-    const firstFound = new Map(all.toReversed().map((file) => [file.name, file]));
-    return [...firstFound.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const newest = (): ListedFile[] => (current && name !== undefined ? [{ name, end: current.size }] : []);
+    if (name !== undefined && name === this.#listed.at(-1)?.name)
+      return [...this.#listed.slice(0, -1), ...newest()];
+    const queued = queue
+      .list()
+      .filter(({ taskId }) => taskId === this.#taskId)
+      .map((key) => ({ name: key.name, end: queue.sizeOf(key) }))
+      .filter(({ end }) => end > 0);
+    const stored = (store()?.filesOf(this.#taskId) ?? []).map((file) => ({
+      ...file,
+      isStored: true as const,
+    }));
+    const older = new Map<Stamp, ListedFile>([...stored, ...queued].map((file) => [file.name, file]));
+    return [...older.values().filter((file) => file.name !== name), ...newest()];
   }
 
-  blocks(): Block[] {
-    const blocks: Block[] = [];
-    for (const { name, start, end } of this.files())
-      for (let offset = start; offset < end;) {
-        const bytes = Math.min(end - offset, BLOCK_BYTES - (offset % BLOCK_BYTES));
-        blocks.push({ name, offset, bytes });
-        offset += bytes;
+  /** Returns the parts of a file that end after an offset. */
+  #partsOf({ name, end, isStored }: ListedFile, from: number, spans: readonly Span[] = []): StoredBlock[] {
+    if (isStored) return this.#places.store()?.blocksOf({ taskId: this.#taskId, name }, from, end) ?? [];
+    const parts: StoredBlock[] = [];
+    for (let start = from - (from % BLOCK_BYTES); start < end; start += BLOCK_BYTES)
+      parts.push({ start, end: Math.min(end, start + BLOCK_BYTES), span: spans[start / BLOCK_BYTES] });
+    return parts;
+  }
+
+  *#scan(files: readonly FileRange[]): Generator<undefined, FileSpans> {
+    const known = this.#places.spansOf(this.#taskId);
+    const all = new Map<Stamp, Span[]>();
+    for (const { name, end } of files) {
+      const spans = [...(known?.get(name) ?? [])];
+      all.set(name, spans);
+      for (let start = spans.length * BLOCK_BYTES; start + BLOCK_BYTES <= end; start += BLOCK_BYTES) {
+        spans.push(spanBetween(this.#readerOf(name), start, start + BLOCK_BYTES));
+        this.#places.noteSpans(this.#taskId, all);
+        yield;
       }
-    return blocks;
-  }
-
-  /** Returns the bytes from a position to the end of its block. `isCurrent`: the container has no later file. */
-  read({ name, offset }: LogPosition): { readonly bytes: Buffer; readonly isCurrent: boolean } {
-    const key = { taskId: this.#taskId, name };
-    using current = this.#openCurrent();
-    if (current?.name() === name) return { bytes: current.readFrom(offset), isCurrent: true };
-    using queued = LogFile.open(this.#places.queue.pathOf(key));
-    const bytes = queued?.readFrom(offset) ?? this.#places.store()?.readFrom(key, offset);
-    return { bytes: bytes ?? Buffer.alloc(0), isCurrent: false };
-  }
-
-  /**
-   * Returns the number of blocks at the beginning whose first record passes `isEarly`, by bisection. `unknown` is assumed for a
-   * block without a record, or one that was removed meanwhile.
-   */
-  countEarly(blocks: readonly LogPosition[], isEarly: (first: Stamp) => boolean, unknown: boolean): number {
-    let [low, high] = [0, blocks.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const first = firstStampIn(this.read(blocks[middle] as LogPosition).bytes);
-      if (first === undefined ? unknown : isEarly(first)) low = middle + 1;
-      else high = middle;
     }
-    return low;
+    return all;
+  }
+
+  #readerOf(name: Stamp): ReadFrom {
+    const key = { taskId: this.#taskId, name };
+    return (offset) => {
+      using current = this.#openCurrent();
+      if (current?.name() === name) return current.readFrom(offset);
+      using queued = LogFile.open(this.#places.queue.pathOf(key));
+      return queued?.readFrom(offset) ?? this.#places.store()?.readFrom(key, offset);
+    };
   }
 
   #openCurrent(): LogFile | undefined {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { mock } from 'node:test';
 import test from 'ava';
 import type { LogOpts, LogRecord } from '#agent/core/engine.ts';
-import { latestStampIn, parseRecords } from '#agent/core/logs/format.ts';
+import { parseRecords, spanIn } from '#agent/core/logs/format.ts';
 import { GAP_TEXT } from '#agent/core/logs/gaps.ts';
 import { readLog } from '#agent/core/logs/reader.ts';
 import { inMessages } from '#agent/exec/container/task-logs.ts';
@@ -145,7 +145,7 @@ test.serial('reading: the scan of times agrees with the parser on damaged files'
     fc.property(parts, (texts) => {
       const bytes = Buffer.from(texts.join(''));
       const times = parseRecords(bytes).map(({ at }) => at.slice(0, -1));
-      t.is(latestStampIn(bytes), times.sort().at(-1) ?? '');
+      t.deepEqual(spanIn(bytes), { earliest: times.sort()[0] ?? '~', latest: times.at(-1) ?? '' });
     }),
   );
 });

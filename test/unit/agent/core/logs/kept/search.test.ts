@@ -1,9 +1,13 @@
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { GAP_TEXT } from '#agent/core/logs/gaps.ts';
+import { databaseFiles } from '#agent/core/logs/kept/block-store.ts';
 import { KeptLogs } from '#agent/core/logs/kept/kept-logs.ts';
 import { keptLogLimits } from '#agent/core/logs/kept/limits.ts';
 import { LineParser } from '#agent/core/logs/kept/search/line-parser.ts';
+import type { LogQuery } from '#agent/core/logs/kept/search/search.ts';
+import { stampOfNs } from '#agent/core/logs/kept/stamps.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { LogRights } from '#proto/types/log-search.ts';
 import { LogLab, taskOf } from '#test/support/engine/log-lab.ts';
@@ -148,6 +152,116 @@ test('search: lines from before the clock was set back are found', (t) => {
   t.deepEqual(lab.find(), ['before\n', 'after\n']);
 });
 
+function nsOf(ms: number): bigint {
+  return BigInt(ms) * 1_000_000n;
+}
+
+test('search: a range has all its lines, wherever the clock was set and they are stored', async (t) => {
+  const anyEvent = fc.record({
+    stepMs: fc.constantFrom(0, 0, -7_000, -100_000, 50_000),
+    lines: fc.constantFrom(1, 30, 70),
+    after: fc.constantFrom('', '', 'rotate', 'compress'),
+  });
+  const anyRange = fc.record({ from: fc.nat(), to: fc.nat(), tail: fc.constantFrom(undefined, 10_000) });
+  const property = fc.property(
+    fc.array(anyEvent, { minLength: 6, maxLength: 12 }),
+    fc.array(anyRange, { minLength: 5, maxLength: 5 }),
+    (events, ranges) => {
+      using lab = new LogLab();
+      const written: { atMs: number; text: string }[] = [];
+      for (const { stepMs, lines, after } of events) {
+        lab.nowMs += stepMs;
+        for (let left = lines; left > 0; left--) {
+          const text = `${'ü'.repeat(4_500)}<${written.length}>\n`;
+          lab.write(WEB, text);
+          written.push({ atMs: lab.nowMs, text });
+        }
+        if (after !== '') lab.rotate(WEB);
+        if (after === 'compress') lab.compress();
+      }
+      for (const { from, to, tail } of ranges) {
+        const times = [from, to].map((index) => written[index % written.length]?.atMs ?? 0);
+        const [sinceMs, untilMs] = [Math.min(...times), Math.max(...times)];
+        const expected = written.filter(({ atMs }) => atMs >= sinceMs && atMs <= untilMs);
+        const found = lab.find({ sinceNs: nsOf(sinceMs), untilNs: nsOf(untilMs), ...(tail && { tail }) });
+        t.deepEqual(short(found).sort(), short(expected.map(({ text }) => text)).sort());
+      }
+    },
+  );
+  await fc.assert(property, { numRuns: sized({ short: 8, full: 40 }) });
+});
+
+test('search: a clock that was set back by seconds hides no line, and files keep their order', (t) => {
+  using lab = new LogLab();
+  for (const line of ['one\n', 'two\n']) {
+    lab.write(WEB, line);
+    lab.rotate(WEB);
+    lab.compress();
+    lab.nowMs -= 5_000;
+  }
+  lab.write(WEB, 'three\n');
+  t.deepEqual(lab.find(), ['one\n', 'two\n', 'three\n']);
+});
+
+test('follow: new lines and files come after the clock was set back before the start', (t) => {
+  for (const start of [{ tail: 0 }, { tail: 1 }, { sinceNs: nsOf(Date.UTC(2026, 0)) }]) {
+    using lab = new LogLab();
+    lab.write(WEB, 'old\n');
+    using search = lab.open({ follow: true, ...start });
+    lab.round(search);
+    lab.nowMs -= 3_600_000;
+    lab.write(WEB, 'same file\n');
+    lab.rotate(WEB);
+    lab.write(WEB, 'next file\n');
+    lab.write(DB, 'next task\n');
+    t.deepEqual(lab.round(search).sort(), ['next file\n', 'next task\n', 'same file\n']);
+  }
+});
+
+/** Writes about 20 blocks, and returns a range that has only the line `wanted` in their middle. */
+function writeLongLog(lab: LogLab): { sinceNs: bigint; untilNs: bigint } {
+  const filler = `${'x'.repeat(999)}\n`.repeat(2_500);
+  lab.write(WEB, filler);
+  lab.write(WEB, 'wanted\n');
+  const atNs = nsOf(lab.nowMs);
+  lab.write(WEB, filler);
+  lab.write(WEB, 'last\n');
+  return { sinceNs: atNs, untilNs: atNs };
+}
+
+/** Returns the number of pauses of a search, which makes one after each block. */
+function pausesOf(lab: LogLab, query: Partial<LogQuery>): number {
+  using search = lab.open(query);
+  let pauses = 0;
+  lab.round(search, () => pauses++);
+  return pauses;
+}
+
+test('search: only the blocks of a range or a tail are read, and a file is scanned for its times once', (t) => {
+  using lab = new LogLab();
+  const range = writeLongLog(lab);
+  t.true(pausesOf(lab, { tail: 1 }) < 8);
+  t.true(pausesOf(lab, range) > 20);
+  t.true(pausesOf(lab, range) < 8);
+  lab.remove(WEB);
+  lab.compress();
+  t.true(pausesOf(lab, range) < 8);
+  t.deepEqual(lab.find(range), ['wanted\n']);
+});
+
+test('search: a store without the times of its blocks is searched, and gets them when it is next written', (t) => {
+  using lab = new LogLab();
+  const range = writeLongLog(lab);
+  lab.remove(WEB);
+  lab.compress();
+  using database = new DatabaseSync(databaseFiles(lab.folder)[0]);
+  database.exec('DROP TRIGGER span_of_block; DROP TABLE spans');
+  t.deepEqual(lab.find(range), ['wanted\n']);
+  lab.compress();
+  t.true(pausesOf(lab, range) < 8);
+  t.deepEqual(lab.find(range), ['wanted\n']);
+});
+
 test('search: conditions select by text, pattern and fields of JSON lines', (t) => {
   using lab = new LogLab();
   const lines = [
@@ -290,6 +404,24 @@ test('thread: a pattern that would run for ever is ended and refused', async (t)
   );
   t.like(failure, { code: 'INVALID_ARGUMENT' });
   t.regex(String(failure), /\(a\+\)\+b takes more than 6 s/);
+});
+
+test('thread: a range finds its lines with the spans that an earlier search has left', async (t) => {
+  using lab = new LogLab();
+  const query = { names: [], follow: false, ...writeLongLog(lab) };
+  const modules = { clock: new VirtualClock(), log: nullLog, presentTasks: () => lab.present };
+  await using logs = new KeptLogs({ folder: lab.folder, limits: keptLogLimits() }, modules);
+  const find = async (): Promise<string> => {
+    const batches = await Array.fromAsync(logs.search(query, new AbortController().signal));
+    return Buffer.concat(batches.flat().map(({ data }) => data)).toString();
+  };
+  t.is(await find(), 'wanted\n');
+  // Only a search that scans again would see that a far block has got a line in the range.
+  const head = `${stampOfNs(query.sinceNs)}+00:00 stdout F `;
+  const text = readFileSync(lab.pathOf(WEB), 'latin1');
+  const at = text.indexOf('\n') + 1;
+  writeFileSync(lab.pathOf(WEB), text.slice(0, at) + head + text.slice(at + head.length), 'latin1');
+  t.is(await find(), 'wanted\n');
 });
 
 test('search: finds long ids, numbers and keys as they are written, and text in colours', (t) => {
