@@ -99,6 +99,18 @@ test('search: a line is sent as soon as the other nodes have scanned past its ti
   t.true(at.clock.monotonicMs() - startMs <= 1_000);
 });
 
+test('search: a node that scans for a minute without a match is waited for', async (t) => {
+  await using at = await openTestStoreWith(NODES);
+  async function* n1(): ReturnType<Answer> {
+    for (let step = 0; step < 12; step++) {
+      await at.clock.sleep(5_000);
+      yield sent(0, '', true);
+    }
+    yield* [sent(1, 'match'), sent(2)];
+  }
+  for (const follow of [false, true]) t.deepEqual(await search(at, { n1 }, { follow }, 1), ['match']);
+});
+
 test('search: nodes that are down, silent or failing are named, also when following', async (t) => {
   await using at = await openTestStoreWith([...NODES, nodeReady('n4'), nodeState('n4', 'down')]);
   const answers: Record<string, Answer> = {

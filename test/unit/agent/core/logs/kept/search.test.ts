@@ -262,6 +262,22 @@ test('search: a store without the times of its blocks is searched, and gets them
   t.deepEqual(lab.find(range), ['wanted\n']);
 });
 
+test('search: every step has a record even if it finds nothing, because managers give up on a silent node', (t) => {
+  using lab = new LogLab();
+  const { sinceNs } = writeLongLog(lab);
+  for (const query of [{}, { sinceNs }, { tail: 10 }, { follow: true }]) {
+    using search = lab.open({ text: 'missing', ...query });
+    const counts: number[] = [];
+    for (let isAtEnd = false; !isAtEnd;) {
+      const step = search.step({ present: lab.present, nowMs: lab.nowMs, workMs: 0 });
+      counts.push(step.records.length);
+      isAtEnd = step.isAtEnd;
+    }
+    t.true(counts.length > 10);
+    t.false(counts.includes(0));
+  }
+});
+
 test('search: conditions select by text, pattern and fields of JSON lines', (t) => {
   using lab = new LogLab();
   const lines = [
