@@ -89,6 +89,14 @@ export const ENGINE_HEADERS = {
   Ostype: 'linux',
   Server: `Docker/${ENGINE_VERSION} (linux)`,
 };
+/**
+ * Node's own order of groups prefers P-384 to X25519. The `docker` client begins with a key for X25519, so it would need another
+ * round trip, and a slower curve. The server takes the first part between slashes of which the client supports a group.
+ */
+export const API_TLS = {
+  minVersion: 'TLSv1.2',
+  ecdhCurve: 'X25519MLKEM768/X25519:P-256/P-384:P-521',
+} as const;
 /** The paths on which build clients switch to HTTP/2. */
 const BUILD_CONNECTION = /^(\/v1\.\d+)?\/(grpc|session)$/;
 
@@ -154,9 +162,9 @@ async function makeServer(listen: Listen, limits: ServerLimits): Promise<Server>
   const { createServer: createTlsServer } = await import('node:https');
   return createTlsServer({
     ...opts,
+    ...API_TLS,
     cert,
     key,
-    minVersion: 'TLSv1.2',
     handshakeTimeout: limits.headersMsMax,
     ...clients,
   });

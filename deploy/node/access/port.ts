@@ -17,7 +17,7 @@ import type { Random } from '#proto/base/random.ts';
 import { clientAddressOf } from '#proto/http/client-address.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { Route } from '#proto/http/router.ts';
-import { ENGINE_HEADERS, serveApi } from '#proto/http/server.ts';
+import { API_TLS, ENGINE_HEADERS, serveApi } from '#proto/http/server.ts';
 import { sessionIn, withoutSessionKey } from '#proto/http/session.ts';
 import type { RawRequest } from '#proto/http/types.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
@@ -188,7 +188,6 @@ interface CertificateModules extends IssuerModules {
 }
 
 const RENEW_AFTER_MS = SERVER_LIFETIME_MS / 3;
-const minVersion = 'TLSv1.2';
 
 /** The certificates that this manager shows. It issues its own, whose key is in memory only, so that needs no leader. */
 class PortCertificates {
@@ -210,7 +209,7 @@ class PortCertificates {
     const hosts = this.#hostsOf(row);
     const certificate = await issueServerCertificate(row, hosts, this.#modules);
     this.#issued = { version: row.version, hosts: hosts.join(), atMs: this.#modules.clock.wallMs() };
-    return { ...certificate, ca: row.root, minVersion };
+    return { ...certificate, ca: row.root, ...API_TLS };
   }
 
   #hostsOf(row: AccessPort): string[] {
@@ -241,7 +240,7 @@ class PortCertificates {
     if (issued.notAfterMs <= this.#modules.clock.wallMs()) return undefined;
     const context =
       this.#contexts.get(issued) ??
-      createSecureContext({ cert: issued.chain, key: issued.key, ca: row.root, minVersion });
+      createSecureContext({ cert: issued.chain, key: issued.key, ca: row.root, ...API_TLS });
     this.#contexts.set(issued, context);
     return context;
   }

@@ -249,6 +249,25 @@ test('upgrade: over TLS and after a late body, output goes on when the input has
   t.true((await text(socket)).endsWith(`\r\n\r\n12${input}`));
 });
 
+test('TLS: a client keeps the group of its first key, and older groups still work', async (t) => {
+  const tls = selfSignedPem();
+  const listen = [{ kind: 'tcp', host: '127.0.0.1', port: 0, tls } as const];
+  await using secure = await serveApi({ listen, routes, ...ADMINISTERED }, { log: nullLog });
+  const groupFor = async (ecdhCurve: string): Promise<unknown> => {
+    const socket = connectTls(Number(secure.addresses[0]?.split(':')[1]), '127.0.0.1', {
+      ca: tls.cert,
+      ecdhCurve,
+    });
+    await once(socket, 'secureConnect');
+    const { name } = socket.getEphemeralKeyInfo() as { name: string };
+    socket.destroy();
+    return name;
+  };
+  t.is(await groupFor('X25519:P-256:P-384:P-521'), 'X25519');
+  t.is(await groupFor('X25519MLKEM768:X25519'), 'X25519MLKEM768');
+  t.is(await groupFor('P-384'), 'secp384r1');
+});
+
 test('takeover: an unused body is not part of the raw input', async (t) => {
   for (const upgrade of ['', UPGRADE]) {
     const socket = connect({ path, allowHalfOpen: true });
