@@ -17,6 +17,8 @@ const STEP_MS = 100;
 const STEP_MS_MAX = 6_000;
 const MAIN_THREAD_STEP_MS = 2;
 const FOLLOW_EVERY_MS = 250;
+/** The start of a thread takes longer than most searches, and users refine a search several times. */
+const SPARE_MS = 30_000;
 
 /** The output of this node's tasks, present and removed. */
 export class KeptLogs implements AsyncDisposable {
@@ -24,6 +26,8 @@ export class KeptLogs implements AsyncDisposable {
   readonly #folder: string;
   readonly #modules: KeeperModules;
   readonly #searches = new Set<LogThread>();
+  /** The thread of a search that has finished, and the function that cancels its end. */
+  #spare: { readonly thread: LogThread; readonly cancel: () => void } | undefined;
   /** By the id of the task. It outlives the threads that scan for it. */
   readonly #spans = new Map<string, FileSpans>();
 
@@ -53,7 +57,11 @@ export class KeptLogs implements AsyncDisposable {
         `${SEARCHES_MAX} searches are running on it: end one, or try again later`,
       );
     await using stack = new AsyncDisposableStack();
-    const thread = stack.use(new LogThread());
+    const thread = this.#takeSpare() ?? new LogThread();
+    let isFinished = false;
+    stack.defer(() =>
+      isFinished && thread.isAlive ? this.#keepSpare(thread) : thread[Symbol.asyncDispose](),
+    );
     this.#searches.add(thread);
     const end = (): void => void thread.end(signal.reason as Error);
     signal.addEventListener('abort', end);
@@ -74,6 +82,7 @@ export class KeptLogs implements AsyncDisposable {
       first = {};
       return result;
     });
+    isFinished = true;
   }
 
   /**
@@ -100,8 +109,23 @@ export class KeptLogs implements AsyncDisposable {
     const stopped = new ShoalError('UNAVAILABLE', 'the daemon is stopping');
     await Promise.all([
       this.keeper[Symbol.asyncDispose](),
+      this.#takeSpare()?.end(stopped),
       ...this.#searches.values().map((one) => one.end(stopped)),
     ]);
+  }
+
+  #takeSpare(): LogThread | undefined {
+    const spare = this.#spare;
+    this.#spare = undefined;
+    spare?.cancel();
+    return spare?.thread;
+  }
+
+  async #keepSpare(thread: LogThread): Promise<void> {
+    const end = async (): Promise<void> => await this.#takeSpare()?.[Symbol.asyncDispose]();
+    const earlier = end();
+    this.#spare = { thread, cancel: this.#modules.clock.timer(SPARE_MS, () => void end()) };
+    await earlier;
   }
 
   /** Returns what is known of the selected tasks, and forgets the tasks that have no container. */

@@ -3,7 +3,7 @@ import type { CompressJob, CompressResult } from './compress.ts';
 import type { LogQuery, StepFacts, StepResult } from './search/search.ts';
 
 export interface SearchStep extends StepFacts {
-  /** Given with the first step. */
+  /** Given with the first step of each search. */
   readonly start?: { readonly folder: string; readonly query: LogQuery; readonly spans: StepResult['spans'] };
 }
 
@@ -29,6 +29,10 @@ export class LogThread implements AsyncDisposable {
     this.#worker.on('message', (result) => this.#call?.resolve(result));
     this.#worker.on('error', (error) => void this.end(error as Error));
     this.#worker.on('exit', () => void this.end(new Error('the thread for logs has ended')));
+  }
+
+  get isAlive(): boolean {
+    return this.#failure === undefined;
   }
 
   async call<Kind extends keyof ThreadCalls>(

@@ -8,19 +8,27 @@ import type { ThreadCalls } from './thread.ts';
 /* Entry point of a `LogThread`. An error ends the thread, and its caller gets it. */
 
 /** On Linux, this applies to the calling thread alone. */
-const SEARCH_NICENESS = 5;
+const SEARCH_PRIORITY = Math.min(19, getPriority() + 5);
 
 let search: LogSearch | undefined;
+let follows = false;
 
 const CALLS: ThreadCalls = {
   compress,
   search({ start, ...facts }) {
     if (start) {
-      setPriority(Math.min(19, getPriority() + SEARCH_NICENESS));
+      setPriority(SEARCH_PRIORITY);
+      follows = start.query.follow;
       search = new LogSearch(start.folder, start.query, start.spans);
     }
     assert(search, 'the first step starts the search');
-    return search.step(facts);
+    const result = search.step(facts);
+    if (result.isAtEnd && !follows) {
+      // The thread may wait for another search, and must not keep the store open meanwhile.
+      search[Symbol.dispose]();
+      search = undefined;
+    }
+    return result;
   },
 };
 

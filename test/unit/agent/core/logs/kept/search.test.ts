@@ -422,6 +422,23 @@ test('thread: a pattern that would run for ever is ended and refused', async (t)
   t.regex(String(failure), /\(a\+\)\+b takes more than 6 s/);
 });
 
+test('thread: each search finds its own lines, after one that has finished or was left early', async (t) => {
+  using lab = new LogLab();
+  lab.write(WEB, 'one\ntwo\n');
+  const clock = new VirtualClock();
+  const modules = { clock, log: nullLog, presentTasks: () => lab.present };
+  await using logs = new KeptLogs({ folder: lab.folder, limits: keptLogLimits() }, modules);
+  const search = (text: string) =>
+    logs.search({ names: [], follow: false, text }, new AbortController().signal);
+  const find = async (text: string): Promise<string> =>
+    Buffer.concat((await Array.fromAsync(search(text))).flat().map(({ data }) => data)).toString();
+  t.deepEqual([await find('one'), await find('two')], ['one\n', 'two\n']);
+  for await (const _ of search('one')) break;
+  t.deepEqual(await Promise.all([find('two'), find('one')]), ['two\n', 'one\n']);
+  await clock.advance(60_000);
+  t.is(await find('one'), 'one\n');
+});
+
 test('thread: a range finds its lines with the spans that an earlier search has left', async (t) => {
   using lab = new LogLab();
   const query = { names: [], follow: false, ...writeLongLog(lab) };
