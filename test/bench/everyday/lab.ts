@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { EngineClient } from '#deploy/cli/engine-client.ts';
+import { EngineClient } from '#deploy/cli/engine-client.ts';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { fence } from '#test/support/compose-oracle/engines/engine.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
@@ -28,6 +28,7 @@ export interface Lab {
   readonly folder: string;
   /** Clients of Shoal's daemons. */
   readonly daemons: readonly EngineClient[];
+  readonly peerDaemon: EngineClient;
   readonly session: ConsoleSession;
 }
 
@@ -48,7 +49,7 @@ export async function startLab(
   const ROOT_ARCHIVE = join(folder, 'root.tar');
   writeFileSync(ROOT_ARCHIVE, await imageRoot());
   const shared = { stack, folder, tools, variables: { IMAGE, ROOT_ARCHIVE, DOCKER_BUILDKIT: '1' } };
-  return { folder, theirs: await startPeer(docker, shared, signal), ...(await startShoal(shared)) };
+  return { folder, ...(await startPeer(docker, shared, signal)), ...(await startShoal(shared)) };
 }
 
 async function startShoal(shared: Shared): Promise<Pick<Lab, 'ours' | 'daemons' | 'session'>> {
@@ -79,11 +80,13 @@ async function startShoal(shared: Shared): Promise<Pick<Lab, 'ours' | 'daemons' 
 }
 
 /** One certificate is that of the daemon, its client and their CA. Clients do not verify it: its address is not known yet. */
-async function startPeer(programs: Programs, shared: Shared, signal: AbortSignal): Promise<Side> {
+async function startPeer(
+  programs: Programs,
+  shared: Shared,
+  signal: AbortSignal,
+): Promise<Pick<Lab, 'theirs' | 'peerDaemon'>> {
   const { stack, folder, tools, variables } = shared;
-  const DOCKER_CERT_PATH = join(folder, 'tls');
-  mkdirSync(DOCKER_CERT_PATH);
-  const pemFile = (name: string): string => join(DOCKER_CERT_PATH, `${name}.pem`);
+  const pemFile = (name: string): string => join(folder, `peer-${name}.pem`);
   for (const [name, pem] of Object.entries(selfSignedPem())) writeFileSync(pemFile(name), pem);
   const [cert, key] = [pemFile('cert'), pemFile('key')];
   const tls = ['--tlsverify', `--tlscacert=${cert}`, `--tlscert=${cert}`, `--tlskey=${key}`];
@@ -92,9 +95,13 @@ async function startPeer(programs: Programs, shared: Shared, signal: AbortSignal
   stack.defer(() => engine.stop());
   await engine.start(signal);
   await fence(engine);
-  const env = stack.use(new DockerCli('benchy')).env(engine.socket);
+  const docker = stack.use(new DockerCli('benchy'));
+  const env = docker.env(engine.socket);
   const port = `${engine.address}:${TLS_PORT}`;
-  return new Side({
+  // A login to Shoal is a context too, and the client needs longer for one than for variables.
+  const endpoint = `host=tcp://${port},cert=${cert},key=${key},skip-tls-verify=true`;
+  await docker.output(engine.socket, ['context', 'create', 'tls', '--docker', endpoint]);
+  const theirs = new Side({
     name: 'peer',
     folder: join(folder, 'peer'),
     env: {
@@ -106,9 +113,10 @@ async function startPeer(programs: Programs, shared: Shared, signal: AbortSignal
       WORKER: env['DOCKER_HOST'],
       API: `https://${port}`,
     },
-    ways: { https: { DOCKER_HOST: `tcp://${port}`, DOCKER_TLS: '1', DOCKER_CERT_PATH } },
+    ways: { https: { DOCKER_HOST: '', DOCKER_CONTEXT: 'tls' } },
     curl: ['insecure', `cert = "${cert}"`, `key = "${key}"`],
   });
+  return { theirs, peerDaemon: new EngineClient(`unix://${engine.socket}`, '1.44') };
 }
 
 async function startRegistry({ stack, folder, tools }: Shared, namespace: string): Promise<string> {

@@ -13,7 +13,7 @@ import { figureOf, type Group, labelOf, type Row, SCALES, type Scale, type Way }
 import type { Side } from './side.ts';
 
 /** A row is repeated, because its first turn also loads code; a slow row is not. */
-const TURNS_MAX = 3;
+const TURNS_MAX = 5;
 const REPEAT_BELOW_MS = 1_000;
 /** Both engines finish work in the background after a preparation. */
 const SETTLE_MS = 3_000;
@@ -83,7 +83,7 @@ export class Measurement {
 
   async #row(row: Row, way: Way, signal: AbortSignal): Promise<Times> {
     const times = { ours: [] as number[], theirs: [] as number[], silence: [] as number[] };
-    const { ours, theirs, daemons } = this.#lab;
+    const { ours, theirs, daemons, peerDaemon } = this.#lab;
     const peer = row.peer ?? row.run;
     const turns = [
       () =>
@@ -96,7 +96,10 @@ export class Measurement {
       async () => {
         if (peer === false) return;
         await this.#turnOf(theirs, row, signal, async () => {
-          times.theirs.push(await this.#time(theirs, peer, way, signal));
+          // Pings take CPU time from the command, so the peer gets as many.
+          const timed = (): Promise<number> => this.#time(theirs, peer, way, signal);
+          const pinged = daemons.map(() => peerDaemon);
+          times.theirs.push((await whilePinging(pinged, timed, signal)).result);
         });
       },
     ];
