@@ -66,8 +66,13 @@ export class DockerCli implements Disposable {
   }
 
   /** Runs `shoal ARGS…` in the same way. */
-  async runShoal(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
-    const answer = await this.#runProgram(SHOAL, socket, args, opts);
+  async runShoal(
+    socket: string,
+    args: readonly string[],
+    opts: RunOpts = {},
+    program = SHOAL,
+  ): Promise<DockerAnswer> {
+    const answer = await this.#runProgram(program, socket, args, opts);
     // Which lines of progress appear depends on the speed of the machine.
     return { ...answer, err: answer.err.replace(/^.* \[[\d.m]+s\]$\n?/gm, '') };
   }

@@ -11,6 +11,9 @@ const GOALS_MS = { unchanged: 1_000, folder: 1_000, source: 5_000, distant: 1_50
 const UNCHANGED_RUNS = 5;
 const FOLDER_FILES = 10_000;
 
+const former = process.env['SHOAL_OLD_RELEASE'];
+
+/** A checkout in SHOAL_OLD_RELEASE takes the place of Swarm, and of the goals. */
 export const bench: Bench = {
   about: 'shoal deploy, beside docker stack deploy --detach=false',
   peer: DOCKERD,
@@ -51,33 +54,43 @@ export const bench: Bench = {
       peer: 'goal',
     },
   ],
-  slices: ['stack', 'unchanged', 'folder', 'source', 'distant'],
+  slices: ['stack', 'unchanged', 'folder', ...(former ? [] : ['source', 'distant'])],
   warmUp: 'warm-up',
   sliceMsMax: 1_800_000,
   runs: 3,
   subjects: (programs) =>
     Promise.resolve({
       ours: new EngineSubject(new ShoalEngine(), {
-        'warm-up': warmUp((work) => work.shoalDeploy()),
-        stack: firstAndUpdate((work) => work.shoalDeploy()),
-        unchanged,
-        folder,
+        ...slicesOf((work) => work.shoalDeploy()),
         distant: async () => (await timeDistantDeploys()).map((value) => ({ figure: 'distant', value })),
         source: async (_socket, signal) =>
           (await timeSourceChanges(signal)).map((value) => ({ figure: 'source', value })),
       }),
-      theirs: new EngineSubject(new DockerEngine(programs), {
-        'warm-up': warmUp((work) => work.stackDeploy()),
-        stack: firstAndUpdate((work) => work.stackDeploy()),
-        unchanged: goal('unchanged'),
-        folder: goal('folder'),
-        source: goal('source'),
-        distant: goal('distant'),
-      }),
+      theirs: former
+        ? new EngineSubject(
+            new ShoalEngine(former),
+            slicesOf((work) => work.shoalDeploy(former)),
+          )
+        : new EngineSubject(new DockerEngine(programs), {
+            ...slicesOf((work) => work.stackDeploy()),
+            unchanged: goal('unchanged'),
+            folder: goal('folder'),
+            source: goal('source'),
+            distant: goal('distant'),
+          }),
     }),
 };
 
 type Deploy = (work: StackWork) => Promise<number>;
+
+function slicesOf(deploy: Deploy): Record<string, Slice> {
+  return {
+    'warm-up': warmUp(deploy),
+    stack: firstAndUpdate(deploy),
+    unchanged: unchanged(deploy),
+    folder: folder(deploy),
+  };
+}
 
 function warmUp(deploy: Deploy): Slice {
   return async (socket, signal) => {
@@ -98,26 +111,30 @@ function firstAndUpdate(deploy: Deploy): Slice {
   };
 }
 
-async function unchanged(socket: string, signal: AbortSignal): ReturnType<Slice> {
-  await using work = new StackWork(socket, signal);
-  await work.prepare(1);
-  await work.shoalDeploy();
-  const times: number[] = [];
-  while (times.length < UNCHANGED_RUNS) times.push((await work.shoalDeploy()) - (await work.composeConfig()));
-  return times.map((value) => ({ figure: 'unchanged', value }));
+function unchanged(deploy: Deploy): Slice {
+  return async (socket, signal) => {
+    await using work = new StackWork(socket, signal);
+    await work.prepare(1);
+    await deploy(work);
+    const times: number[] = [];
+    while (times.length < UNCHANGED_RUNS) times.push((await deploy(work)) - (await work.composeConfig()));
+    return times.map((value) => ({ figure: 'unchanged', value }));
+  };
 }
 
-async function folder(socket: string, signal: AbortSignal): ReturnType<Slice> {
-  await using work = new StackWork(socket, signal, 1);
-  const unchangedWith = async (files: number): Promise<number[]> => {
-    await work.prepare(1, files);
-    await work.shoalDeploy();
-    const times: number[] = [];
-    while (times.length < UNCHANGED_RUNS) times.push(await work.shoalDeploy());
-    return times;
+function folder(deploy: Deploy): Slice {
+  return async (socket, signal) => {
+    await using work = new StackWork(socket, signal, 1);
+    const unchangedWith = async (files: number): Promise<number[]> => {
+      await work.prepare(1, files);
+      await deploy(work);
+      const times: number[] = [];
+      while (times.length < UNCHANGED_RUNS) times.push(await deploy(work));
+      return times;
+    };
+    const withoutMs = Math.min(...(await unchangedWith(0)));
+    return (await unchangedWith(FOLDER_FILES)).map((ms) => ({ figure: 'folder', value: ms - withoutMs }));
   };
-  const withoutMs = Math.min(...(await unchangedWith(0)));
-  return (await unchangedWith(FOLDER_FILES)).map((ms) => ({ figure: 'folder', value: ms - withoutMs }));
 }
 
 function goal(figure: keyof typeof GOALS_MS): Slice {

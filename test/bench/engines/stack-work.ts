@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { DockerCli } from '../../support/docker-cli.ts';
 import { untilQuiet } from '../quiet.ts';
@@ -62,9 +62,16 @@ export class StackWork implements AsyncDisposable {
     await untilQuiet(SETTLE_MS, this.#signal);
   }
 
-  shoalDeploy(): Promise<number> {
+  /** `checkout` is that of another release. */
+  shoalDeploy(checkout?: string): Promise<number> {
+    const program = checkout && resolve(checkout, 'deploy/bin/shoal');
     return this.#polling.timed(async () => {
-      const { code, out, err } = await this.#cli.runShoal(this.#socket, ['deploy', STACK], this.#opts);
+      const { code, out, err } = await this.#cli.runShoal(
+        this.#socket,
+        ['deploy', STACK],
+        this.#opts,
+        program,
+      );
       if (code !== 0) throw new Error(`shoal deploy: exit ${code}: ${out}${err}`);
     });
   }
