@@ -27,7 +27,7 @@ const ADDITIONS = `SELECT slot_name FROM pg_replication_slots
   UNION ALL SELECT name FROM pg_file_settings WHERE sourcefile ~ 'shoal'
   UNION ALL SELECT setting FROM pg_settings WHERE setting ~ 'shoal'`;
 const AS_POSTGRES_IN =
-  'mkdir -p "$0/dev"; mount --rbind /dev "$0/dev"; exec chroot --userspec=999:999 "$0" "$@"';
+  'for at in /dev /proc; do mount --mkdir --rbind $at "$0$at"; done; exec chroot --userspec=999:999 "$0" "$@"';
 
 const stack = new AsyncDisposableStack();
 let lab: Lab;
