@@ -4,7 +4,7 @@ import { messageOf, refused } from '#proto/base/errors.ts';
 import { endpointOf, type TlsFlags } from './endpoint.ts';
 import { EngineClient } from './engine-client.ts';
 import { dialStdio } from './ssh/dial-stdio.ts';
-import { parseSshTarget } from './ssh/ssh.ts';
+import { parseSshTarget } from './ssh/target.ts';
 
 /** Options of the commands that read from a Docker daemon. */
 export interface SourceOpts extends TlsFlags {

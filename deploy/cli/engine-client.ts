@@ -14,8 +14,7 @@ import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { addressOf, hostAndPort } from '#proto/http/hosts.ts';
 import { releaseOf, SHOAL_VERSION, whyNoNeighbour } from '#proto/types/version.ts';
 import type { Endpoint, TlsSettings } from './endpoint.ts';
-import { connectBySsh } from './ssh/daemon-line.ts';
-import { parseSshTarget } from './ssh/ssh.ts';
+import { parseSshTarget } from './ssh/target.ts';
 
 /** The daemon, or the leader to which it has forwarded the request, lacks one of Shoal's routes. */
 class UnknownRouteError extends ApiError {
@@ -222,7 +221,7 @@ type Target =
 function targetOf(text: string, tls: TlsSettings | undefined): Target {
   if (text.startsWith('ssh://')) {
     parseSshTarget(text);
-    return dialTarget(() => connectBySsh(text));
+    return dialTarget(async () => (await import('./ssh/daemon-line.ts')).connectBySsh(text));
   }
   const [scheme, address = ''] = addressOf(text, tls !== undefined)?.split('://') ?? [];
   if (scheme === 'unix') return { socketPath: address };

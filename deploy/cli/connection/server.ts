@@ -10,16 +10,15 @@ import { ProgressDisplay } from '../progress/display.ts';
 import { askHidden } from '../secret-input.ts';
 import { openRelay, type Relay, relayCommand } from '../ssh/relay.ts';
 import {
-  parseSshTarget,
   type SshEnd,
   type SshProcess,
-  type SshTarget,
   START_MARK,
   skipGreeting,
   sshArguments,
   sshFailure,
   startSsh,
 } from '../ssh/ssh.ts';
+import { parseSshTarget, type SshTarget } from '../ssh/target.ts';
 
 export interface ScriptOpts {
   /** `$1` and so on. */

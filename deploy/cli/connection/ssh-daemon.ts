@@ -3,7 +3,8 @@ import { refused, ShoalError } from '#proto/base/errors.ts';
 import { USUAL_SOCKET } from '#proto/http/hosts.ts';
 import { EngineClient } from '../engine-client.ts';
 import { NO_SHOAL, openRelay, relayCommand } from '../ssh/relay.ts';
-import { type SshTarget, sshAddressOf, sshArguments, sshFailure, startSsh } from '../ssh/ssh.ts';
+import { sshArguments, sshFailure, startSsh } from '../ssh/ssh.ts';
+import { type SshTarget, sshAddressOf } from '../ssh/target.ts';
 import { Server } from './server.ts';
 
 /** The Unix socket of a server's daemon, with every right. */

@@ -5,7 +5,7 @@ import { messageOf, refused } from '#proto/base/errors.ts';
 import { hostAndPort } from '#proto/http/hosts.ts';
 import { endpointOf, readLogin } from '../endpoint.ts';
 import type { EngineClient } from '../engine-client.ts';
-import { parseSshTarget, type SshTarget, sshAddressOf } from '../ssh/ssh.ts';
+import { parseSshTarget, type SshTarget, sshAddressOf } from '../ssh/target.ts';
 import { writeCertificate } from './docker-context.ts';
 import { openDaemon, type SshDaemon } from './ssh-daemon.ts';
 

@@ -11,7 +11,8 @@ import type { Server } from '../connection/server.ts';
 import { endpointOf, readLogin } from '../endpoint.ts';
 import { EngineClient } from '../engine-client.ts';
 import { withProgress } from '../progress/waiting.ts';
-import { configuredTarget, type SshTarget, sshAddressOf } from '../ssh/ssh.ts';
+import { configuredTarget } from '../ssh/ssh.ts';
+import { type SshTarget, sshAddressOf } from '../ssh/target.ts';
 
 const ANSWER_MS_MAX = 10_000;
 

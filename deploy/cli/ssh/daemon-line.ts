@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { dialStdio } from './dial-stdio.ts';
 import { NO_SHOAL, openRelay, type Relay, relayCommand } from './relay.ts';
-import { parseSshTarget, sshArguments, sshFailure, startSsh } from './ssh.ts';
+import { sshArguments, sshFailure, startSsh } from './ssh.ts';
+import { parseSshTarget } from './target.ts';
 
 /* The one SSH connection of this process to each `ssh://` address of a Shoal daemon. */
 

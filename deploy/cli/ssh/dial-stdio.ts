@@ -1,5 +1,6 @@
 import type { Duplex } from 'node:stream';
-import { type SshTarget, sshArguments, sshFailure, startSsh } from './ssh.ts';
+import { sshArguments, sshFailure, startSsh } from './ssh.ts';
+import type { SshTarget } from './target.ts';
 
 /** Returns the arguments of `ssh` with which docker's client connects to a daemon. The server needs `docker`. */
 export function dialArguments(target: SshTarget): string[] {

@@ -1,5 +1,6 @@
 import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
-import { configuredTarget, parseSshTarget } from './ssh.ts';
+import { configuredTarget } from './ssh.ts';
+import { parseSshTarget } from './target.ts';
 
 /** Returns a node's labels with its address for SSH. A name of ssh_config means nothing to others, so they also get its host. */
 export function withSshLabels(

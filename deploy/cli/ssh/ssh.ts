@@ -1,19 +1,11 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { isIpv6 } from '#proto/base/ip.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { shellQuoted } from '#proto/base/shell.ts';
 import { printable } from '../printable.ts';
+import type { SshTarget } from './target.ts';
 
 /* Runs the system's `ssh`, so that ssh_config, agents, jump hosts and the user's known hosts apply. */
-
-export interface SshTarget {
-  readonly host: string;
-  readonly user?: string;
-  readonly port?: string;
-  /** Path of the daemon's socket. */
-  readonly socket?: string;
-}
 
 export interface SshProcess {
   readonly child: ChildProcessWithoutNullStreams;
@@ -35,37 +27,6 @@ const GREETING_BYTES_MAX = 1 << 20;
 const OPTIONS = ['ConnectTimeout=30', 'ServerAliveInterval=15', 'ServerAliveCountMax=4'];
 /** A command prints this line first, because start-up files of the login shell may print before it. */
 export const START_MARK = 'shoal-output-begins';
-
-/** Parses `[ssh://][USER@]HOST[:PORT][/SOCKET]`. */
-export function parseSshTarget(address: string): SshTarget {
-  const url = URL.parse(address.startsWith('ssh://') ? address : `ssh://${address}`);
-  if (url === null || !/^[\w[]/.test(url.hostname) || url.password !== '')
-    throw invalid(
-      `invalid host ${address}: expected [USER@]HOST[:PORT], without a password${bracketHint(address)}`,
-    );
-  const { username, hostname, port, pathname } = url;
-  return {
-    host: hostname.replace(/^\[|\]$/g, ''),
-    ...(username !== '' && { user: decodeURIComponent(username) }),
-    ...(port !== '' && { port }),
-    ...(pathname.length > 1 && { socket: decodeURIComponent(pathname) }),
-  };
-}
-
-function bracketHint(address: string): string {
-  const [, before = '', host = ''] = /^((?:ssh:\/\/)?(?:.*@)?)(.*)$/.exec(address) ?? [];
-  return isIpv6(host) ? `. An IPv6 address needs brackets: '${before}[${host}]'` : '';
-}
-
-/** The reverse of `parseSshTarget`. */
-export function sshAddressOf({ user, host, port, socket = '' }: SshTarget): string {
-  const login = user === undefined ? '' : `${encodeURIComponent(user)}@`;
-  return `ssh://${login}${bracketed(host)}${port === undefined ? '' : `:${port}`}${encodeURI(socket)}`;
-}
-
-export function bracketed(host: string): string {
-  return host.includes(':') ? `[${host}]` : host;
-}
 
 /** Returns the settings of ssh_config for a target, by their names in lower case; none if `ssh` fails. */
 export function sshSettings(target: SshTarget): Partial<Record<string, string>> {

@@ -5,7 +5,7 @@ import { ACCESS_HOSTS_MAX } from '#proto/types/access/login.ts';
 import { verificationFailure, verifiedClient } from '../../connection/first-contact.ts';
 import type { EngineClient } from '../../engine-client.ts';
 import { DONE, waitUntil } from '../../progress/wait.ts';
-import { bracketed } from '../../ssh/ssh.ts';
+import { bracketed } from '../../ssh/target.ts';
 
 /** The port for users, as this machine reaches it. */
 export interface ReachedPort {

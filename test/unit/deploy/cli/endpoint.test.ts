@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { endpointOf } from '#deploy/cli/endpoint.ts';
 import { EngineClient } from '#deploy/cli/engine-client.ts';
 import { dialArguments } from '#deploy/cli/ssh/dial-stdio.ts';
-import { parseSshTarget } from '#deploy/cli/ssh/ssh.ts';
+import { parseSshTarget } from '#deploy/cli/ssh/target.ts';
 
 /** Returns a folder with files whose text is their own name. */
 function folderWith(t: ExecutionContext, ...names: readonly string[]): string {

@@ -17,7 +17,7 @@ import { isRenewalDue, sshAddressFor } from '#deploy/cli/connection/kept-login.t
 import { renewalTargets } from '#deploy/cli/connection/ssh-renewal.ts';
 import { currentLogin, keepsLogin, storedLogins } from '#deploy/cli/current-login.ts';
 import { contextFolders, endpointOf } from '#deploy/cli/endpoint.ts';
-import { parseSshTarget, sshAddressOf } from '#deploy/cli/ssh/ssh.ts';
+import { parseSshTarget, sshAddressOf } from '#deploy/cli/ssh/target.ts';
 import { DAY_MS } from '#proto/base/duration.ts';
 import fc from '#test/support/fast-check.ts';
 
