@@ -1,5 +1,6 @@
-import { type Document, isAlias, isCollection, isNode, isPair, isScalar, type Node } from 'yaml';
+import type { Document, Node } from 'yaml';
 import { invalid } from '#proto/base/errors.ts';
+import { loadYaml } from './yaml.ts';
 
 /* Aliases of aliases multiply, so a few hundred bytes of YAML can keep Compose busy for hours. */
 
@@ -26,6 +27,7 @@ export function checkAliases(file: string, documents: readonly Document[]): void
 }
 
 function aliasedSize(documents: readonly Document[]): Size {
+  const { isAlias, isCollection, isNode, isPair, isScalar } = loadYaml();
   const anchors = new Map<string, Node>();
   // A node that contains its own alias has no size yet. Compose reports that cycle.
   const sizes = new Map<Node | undefined, Size>();

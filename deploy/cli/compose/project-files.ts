@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
-import { type Document, parseAllDocuments } from 'yaml';
+import type { Document } from 'yaml';
 import { envEntriesOf } from '#proto/base/env-file.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
@@ -8,6 +8,7 @@ import { decodeText } from '#proto/base/text.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import { checkAliases } from './aliases.ts';
 import { interpolated, type LookUp } from './variables/interpolate.ts';
+import { loadYaml } from './yaml.ts';
 
 /* Finds the files and the name of a project by the rules of Compose, without running it. */
 
@@ -161,7 +162,12 @@ export function modelsIn(path: string, faults: string[]): Record<string, unknown
 }
 
 export function documentsOf(text: string): Document[] {
-  return parseAllDocuments(text, { schema: 'failsafe', merge: true, uniqueKeys: false, logLevel: 'error' });
+  return loadYaml().parseAllDocuments(text, {
+    schema: 'failsafe',
+    merge: true,
+    uniqueKeys: false,
+    logLevel: 'error',
+  });
 }
 
 /** A file that cannot be read is empty: it is optional, or Compose reports it. */
