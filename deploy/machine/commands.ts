@@ -4,8 +4,8 @@ import type { LifecycleVerb } from '#proto/api/services.ts';
 /** A command of `shoal`. Its code is loaded only when it is used: all commands together have over 200 modules. */
 export interface CommandEntry {
   readonly about: string;
-  /** Returns the function that creates the command. */
-  readonly load: () => Promise<() => Command>;
+  /** Returns the function that creates the command. A group may leave out the verbs that are not needed. */
+  readonly load: (isNeeded: (verb: string) => boolean) => Promise<() => Command>;
   /** It works on the machine where it runs, with the daemon's code. */
   readonly needsServer?: true;
 }
@@ -43,7 +43,7 @@ export const COMMANDS: Readonly<Record<string, Readonly<Record<string, CommandEn
     },
     scale: {
       about: 'Set how many replicas services have',
-      load: async () => (await import('../cli/service.ts')).scaleCommand,
+      load: async () => (await import('../cli/service/changes.ts')).scaleCommand,
     },
     stack: {
       about: 'Plan, follow and roll back the deployments of stacks',
@@ -51,7 +51,7 @@ export const COMMANDS: Readonly<Record<string, Readonly<Record<string, CommandEn
     },
     service: {
       about: 'Manage services',
-      load: async () => (await import('../cli/service.ts')).serviceCommand,
+      load: async (isNeeded) => (await import('../cli/service.ts')).loadService(isNeeded),
     },
     image: {
       about: 'Find the services whose images are outdated',

@@ -23,14 +23,15 @@ export class UnknownCommand extends Error {
   }
 }
 
-/** Returns whether a command line may need a command, such as `swarm`, or an alias, such as `cluster init`. */
+/** Returns whether a command line may need a command, such as `swarm`, or a verb or an alias, such as `cluster init`. */
 export function neededBy(words: readonly string[]): (path: string) => boolean {
   // A completion script describes all commands.
   if (words.includes('completion')) return () => true;
   const asksHelp = ['help', '--help', '-h'].some((word) => words.includes(word));
   return (path) => {
     const [group = '', verb = group] = path.split(' ');
-    return words.includes(group) && (words.includes(verb) || asksHelp || words.at(-1) === group);
+    const isNamed = words.includes(verb) || words.includes(SPELLINGS[verb] ?? verb);
+    return words.includes(group) && (isNamed || asksHelp || words.at(-1) === group);
   };
 }
 
@@ -40,11 +41,15 @@ export function neededBy(words: readonly string[]): (path: string) => boolean {
  */
 export async function loadProgram(isNeeded: (path: string) => boolean): Promise<() => Command> {
   const aliases = Object.keys(ALIASES).filter(isNeeded);
-  const originals = aliases.map((alias) => originalOf(alias).split(' ')[0]);
+  const originals = aliases.map((alias) => originalOf(alias));
+  const isLoaded = (path: string): boolean =>
+    isNeeded(path) || originals.some((original) => `${original} `.startsWith(`${path} `));
   const makers = new Map<string, () => Command>();
   for (const [heading, entries] of Object.entries(COMMANDS))
     for (const [name, entry] of Object.entries(entries)) {
-      const make = isNeeded(name) || originals.includes(name) ? await load(entry) : () => new Command(name);
+      const make = isLoaded(name)
+        ? await load(entry, (verb) => isLoaded(`${name} ${verb}`))
+        : () => new Command(name);
       makers.set(name, () => make().description(entry.about).helpGroup(`${heading}:`));
     }
   return () => {
@@ -57,8 +62,8 @@ export async function loadProgram(isNeeded: (path: string) => boolean): Promise<
   };
 }
 
-async function load(entry: CommandEntry): Promise<() => Command> {
-  const make = await entry.load();
+async function load(entry: CommandEntry, isNeeded: (verb: string) => boolean): Promise<() => Command> {
+  const make = await entry.load(isNeeded);
   if (!entry.needsServer) return make;
   const { requireServer } = await import('./server-only.ts');
   return () => requireServer(make());

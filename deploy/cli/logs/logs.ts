@@ -28,6 +28,11 @@ interface LogsOpts extends RangeOpts {
   readonly index?: number;
 }
 
+/** `shoal service logs`. */
+export function addLogs(service: Command): void {
+  service.addCommand(logsCommand().description('The same as "shoal logs"'));
+}
+
 /** `shoal logs`. */
 export function logsCommand(): Command {
   const command = new Command('logs').argument(

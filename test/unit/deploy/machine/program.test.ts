@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Command } from 'commander';
 import { examplesOf, fullName } from '#deploy/cli/help/examples.ts';
 import { wrapShellLine } from '#deploy/cli/help/layout.ts';
-import { pathOf, treeOf } from '#deploy/cli/help/tree.ts';
+import { pathOf, subcommandOf, treeOf } from '#deploy/cli/help/tree.ts';
 import { ALIASES, aliasesOf } from '#deploy/machine/aliases.ts';
 import { loadProgram, neededBy } from '#deploy/machine/program.ts';
 import { cliPage } from '#deploy/package/manual/cli-page.ts';
@@ -102,6 +102,17 @@ test('shoal: an alias has the options of its original, and the reference lists i
     ofSwarm.filter((path) => aliasesOf(path).length === 0),
     [],
   );
+});
+
+test('shoal: each verb of service is the same if only its own words are needed', async (t) => {
+  const verbsOf = (program: Command): readonly Command[] => subcommandOf(program, 'service')?.commands ?? [];
+  for (const whole of verbsOf(clientCommand()))
+    for (const word of [whole.name(), ...whole.aliases()]) {
+      const verbs = verbsOf((await loadProgram(neededBy(['service', word])))());
+      t.is(verbs.find((each) => each.name() === whole.name())?.helpInformation(), whole.helpInformation());
+      // Without a part of its own, a verb would be found only because all parts are loaded.
+      if (!(pathOf(whole) in ALIASES)) t.true(verbs.length <= 3, word);
+    }
 });
 
 test('shoal: the help of a command ends with examples', (t) => {
