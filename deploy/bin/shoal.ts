@@ -22,8 +22,8 @@ try {
     .hook('preAction', async (program, command) => {
       const { context } = program.opts<{ context?: string }>();
       if (context) (await import('../cli/next-commands.ts')).suggestContext(context);
-      if (command.args.length > 0)
-        await (await import('../cli/short-names.ts')).completeServiceNames(command);
+      if (command.args.length === 0) return;
+      await (await import('../cli/short-names.ts')).completeServiceNames(command);
       if (command.parent?.name() === 'volume')
         await (await import('../cli/volume/short-names.ts')).completeVolumeNames(command);
     })

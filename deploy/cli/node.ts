@@ -4,10 +4,7 @@ import type { NodeJson } from '#proto/api/docker.ts';
 import type { DrainState } from '#proto/api/fleet.ts';
 import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { DRAIN_LABELS } from '#proto/types/drain.ts';
-import { labelWarnings } from '#proto/types/settings/check.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
-import { awaitLeftDns } from './dns/departure.ts';
-import { followDrain, volumesOn } from './drain.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addServerCommands } from './fleet/commands.ts';
 import { addList, type ListOpts, printList } from './list.ts';
@@ -112,12 +109,12 @@ async function updateAndFollow(
 ): Promise<void> {
   const client = clientFor(command);
   const id = opts.availability === 'drain' && !opts.detach ? (await find(client, name)).ID : undefined;
-  const volumes = id ? await volumesOn(client, id) : [];
+  const volumes = id ? await (await import('./drain.ts')).volumesOn(client, id) : [];
   await update(client, name, opts);
   console.log(name);
   if (id === undefined) return;
-  await followDrain(client, { id, name, volumes });
-  const names = await awaitLeftDns(client, id);
+  await (await import('./drain.ts')).followDrain(client, { id, name, volumes });
+  const names = await (await import('./dns/departure.ts')).awaitLeftDns(client, id);
   if (names.length > 0) console.error(`Warning: the address of ${name} stays in DNS for ${names.join(', ')}`);
 }
 
@@ -147,6 +144,7 @@ async function update(client: EngineClient, name: string, opts: UpdateOpts): Pro
     query: { version: node.Version.Index },
     body,
   });
+  const { labelWarnings } = await import('#proto/types/settings/check.ts');
   for (const warning of labelWarnings('node', labels)) console.error(warning);
 }
 

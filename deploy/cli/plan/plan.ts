@@ -6,9 +6,9 @@ import { invalid } from '#proto/base/errors.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { printPlanHeading } from '../cluster-name.ts';
 import { clientFor } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { printJson } from '../output.ts';
 import { showAnyNodeLoss } from './any-node.ts';
-import { planOfCommand } from './recorder.ts';
 
 interface Opts {
   readonly json: boolean;
@@ -29,7 +29,7 @@ export function addServicePlan(service: Command): void {
       await callApi(client, 'GET /services/{id}', { id: name });
       await printPlan(
         command,
-        await planOfCommand(client, ['service', 'update', '--detach', ...options, name]),
+        await recordedPlan(client, ['service', 'update', '--detach', ...options, name]),
         opts.json,
       );
     });
@@ -48,10 +48,14 @@ export async function planStackDeploy(
   console.error(
     `This is the plan of "docker stack deploy". For that of "shoal deploy", name the file with -f.`,
   );
-  const plan = await planOfCommand(clientFor(command), args);
+  const plan = await recordedPlan(clientFor(command), args);
   await printPlan(command, plan, opts.json);
   const differs = plan.Objects.length > 0 || plan.Services.some(({ Action }) => Action !== 'none');
   if (opts.exitCode && differs) process.exitCode = EXIT_DIFFERS;
+}
+
+async function recordedPlan(client: EngineClient, args: readonly string[]): Promise<PlanView> {
+  return await (await import('./recorder.ts')).planOfCommand(client, args);
 }
 
 /** `shoal what-if …`. */

@@ -5,7 +5,6 @@ import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
-import { volumeStatusOf } from '../progress/volume-status.ts';
 import { printTasks } from '../tasks.ts';
 
 /** Adds `shoal service ls`, `ps` and `inspect`. */
@@ -26,6 +25,7 @@ export function addReads(service: Command): void {
       const mounting = services
         .filter(({ Spec }) => 'Mounts' in Spec.TaskTemplate.ContainerSpec)
         .map(({ ID }) => ID);
+      const { volumeStatusOf } = await import('../progress/volume-status.ts');
       for (const line of await volumeStatusOf(client, mounting)) console.error(line);
     });
   service

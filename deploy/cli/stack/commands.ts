@@ -4,7 +4,6 @@ import { acceptOption } from '../confirm.ts';
 import { collectValues } from '../context.ts';
 import { addList, type ListOpts } from '../list.ts';
 import { parseExpiry, parseNanoseconds, parseWhole } from '../option-values.ts';
-import { planStackDeploy } from '../plan/plan.ts';
 import { explained, targetOf } from './arguments.ts';
 import type { DeployOpts } from './deploy-run.ts';
 import { withProjectOptions } from './project-options.ts';
@@ -241,7 +240,7 @@ function addPlan(stack: Command): void {
           (opts.preview ?? opts.expires ?? opts.imagesFrom ?? opts.pullBases) !== undefined
         )
           plan.error(`error: name the file with -f, as for "shoal deploy": -f ${first}`);
-        await planStackDeploy(first, second, opts, plan);
+        await (await import('../plan/plan.ts')).planStackDeploy(first, second, opts, plan);
       },
     );
 }

@@ -12,12 +12,11 @@ import { readVolumes } from '../progress/volume-status.ts';
 import { DONE, waitUntil } from '../progress/wait.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { ageOf, statusText, VOLUME_HEADINGS, volumeRow } from '../volume-text.ts';
-import { type FailoverOpts, failOver, failOverLost } from './failover.ts';
-import { keep } from './keep.ts';
+import type { FailoverOpts } from './failover.ts';
 import { acknowledge, lossOption } from './losses.ts';
-import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
+import type { RemoveOpts } from './operations.ts';
 import { type Client, readBackups, readVolume } from './requests.ts';
-import { mapSuccesses, type RestoreOpts, restore, restoreLost } from './restore.ts';
+import type { RestoreOpts } from './restore.ts';
 import { atOption, undoOption } from './restore-options.ts';
 
 const WAITS = `
@@ -35,6 +34,10 @@ export function volumeCommand(): Command {
   addAcknowledge(volume);
   addDeletions(volume);
   return volume;
+}
+
+function operations(): Promise<typeof import('./operations.ts')> {
+  return import('./operations.ts');
 }
 
 function addReads(volume: Command): void {
@@ -58,8 +61,12 @@ function addMove(volume: Command): void {
     .addOption(detachOption())
     .addHelpText('after', WAITS)
     .action(
-      (name: string, node: string | undefined, opts: { rate?: string; detach: boolean }, command: Command) =>
-        move(clientFor(command), name, { ...opts, node }),
+      async (
+        name: string,
+        node: string | undefined,
+        opts: { rate?: string; detach: boolean },
+        command: Command,
+      ) => (await operations()).move(clientFor(command), name, { ...opts, node }),
     );
   volume
     .command('merge <volume>')
@@ -68,7 +75,9 @@ function addMove(volume: Command): void {
   volume
     .command('cancel <volume>')
     .description('End the move, backup or restore of a volume; its data stays where it is')
-    .action((name: string, _opts: object, command: Command) => cancel(clientFor(command), name));
+    .action(async (name: string, _opts: object, command: Command) =>
+      (await operations()).cancel(clientFor(command), name),
+    );
 }
 
 function addBackups(volume: Command): void {
@@ -78,8 +87,8 @@ function addBackups(volume: Command): void {
     .addOption(forceOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
-    .action((name: string, opts: { detach: boolean }, command: Command) =>
-      backUp(clientFor(command), name, opts),
+    .action(async (name: string, opts: { detach: boolean }, command: Command) =>
+      (await operations()).backUp(clientFor(command), name, opts),
     );
   addList(volume, 'backups <volume>', 'ids')
     .description('List the backups of a volume, the oldest first')
@@ -101,8 +110,9 @@ function addFailover(volume: Command): void {
     .addOption(yesOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
-    .action((name: string | undefined, opts: FailoverOpts & { lost?: true }, command: Command) => {
+    .action(async (name: string | undefined, opts: FailoverOpts & { lost?: true }, command: Command) => {
       requireOneOrLost(name, opts);
+      const { failOver, failOverLost } = await import('./failover.ts');
       return name === undefined
         ? failOverLost(clientFor(command), opts)
         : failOver(clientFor(command), name, opts);
@@ -112,7 +122,9 @@ function addFailover(volume: Command): void {
     .description('Continue with the older data of a server that has returned from a snapshot')
     .addOption(acceptOption())
     .addOption(yesOption())
-    .action((name: string, opts: AcceptOpts, command: Command) => keep(clientFor(command), name, opts));
+    .action(async (name: string, opts: AcceptOpts, command: Command) =>
+      (await import('./keep.ts')).keep(clientFor(command), name, opts),
+    );
 }
 
 function requireOneOrLost(name: string | undefined, { lost }: { readonly lost?: true }): void {
@@ -149,12 +161,13 @@ function addRestore(volume: Command): void {
     .addOption(acceptOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
-    .action((names: string[], opts: RestoreOpts & { lost?: true }, command: Command) => {
+    .action(async (names: string[], opts: RestoreOpts & { lost?: true }, command: Command) => {
       requireOneOrLost(names[0], opts);
       if (opts.as !== undefined && names.length > 1) throw invalid('--as takes one volume');
       if (opts.fromAside && names.length > 1)
         throw invalid('--from-aside takes one volume, and adds those that were lost with it');
       if (opts.loss !== undefined && !opts.fromAside) throw invalid('--loss needs --from-aside');
+      const { restore, restoreLost } = await import('./restore.ts');
       return opts.lost
         ? restoreLost(clientFor(command), opts)
         : restore(clientFor(command), { Volumes: names }, opts);
@@ -169,6 +182,7 @@ function addAcknowledge(volume: Command): void {
     )
     .addOption(lossOption('only this loss, as "shoal status" names it (default: all)'))
     .action(async (names: string[], opts: { loss?: number }, command: Command) => {
+      const { mapSuccesses } = await import('./restore.ts');
       await mapSuccesses(names, (name) => acknowledge(clientFor(command), name, opts));
     });
 }
@@ -181,8 +195,8 @@ function addDeletions(volume: Command): void {
     .addOption(yesOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
-    .action((name: string, opts: { node?: string; yes: boolean; detach: boolean }, command: Command) =>
-      reset(clientFor(command), name, opts),
+    .action(async (name: string, opts: { node?: string; yes: boolean; detach: boolean }, command: Command) =>
+      (await operations()).reset(clientFor(command), name, opts),
     );
   volume
     .command('rm <volume...>')
@@ -194,7 +208,7 @@ function addDeletions(volume: Command): void {
     )
     .addOption(yesOption())
     .action((names: string[], opts: RemoveOpts, command: Command) =>
-      runForEachName(names, (name) => remove(clientFor(command), name, opts)),
+      runForEachName(names, async (name) => (await operations()).remove(clientFor(command), name, opts)),
     );
 }
 
