@@ -8,7 +8,8 @@ import { confirm } from '../confirm.ts';
 import { withRetries } from '../progress/retry.ts';
 import { followProgress } from '../progress/service.ts';
 import { harmless } from '../terminal.ts';
-import { dependenciesOf, followersOf, hostsOf, isJob, stagesOf } from './order.ts';
+import { isJob } from './jobs.ts';
+import { dependenciesOf, followersOf, hostsOf, stagesOf } from './order.ts';
 import { awaitStandbyCopies, awaitStop } from './stopping.ts';
 
 export interface LifecycleOpts {

@@ -2,10 +2,7 @@ import type { ServiceJson } from '#proto/api/docker.ts';
 import type { LifecycleVerb } from '#proto/api/services.ts';
 import { type ServiceSettings, settingsOf } from '#proto/types/settings/read.ts';
 import { findByNames } from '#proto/types/stacks.ts';
-
-export function isJob({ Spec: { Mode } }: ServiceJson): boolean {
-  return Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
-}
+import { isJob } from './jobs.ts';
 
 /** Returns the services that one depends on or shares namespaces with, also through others. */
 export function dependenciesOf(service: ServiceJson, all: readonly ServiceJson[]): ServiceJson[] {

@@ -5,7 +5,7 @@ import { refused } from '#proto/base/errors.ts';
 import { isLost } from '#proto/text/volumes.ts';
 import { waitUntil } from '../progress/wait.ts';
 import { harmless } from '../terminal.ts';
-import { isJob } from './order.ts';
+import { isJob } from './jobs.ts';
 
 /** Longer than the longest drain of connections, which is an hour. */
 const DEADLINE_MS = 2 * 3_600_000;

@@ -7,10 +7,9 @@ import { ProgressDisplay } from '../progress/display.ts';
 import { unlessNotFound, withRetries } from '../progress/retry.ts';
 import { DONE, NO_DEADLINE, type Poll, waitUntil } from '../progress/wait.ts';
 import { copyFrames } from './copy-output.ts';
+import { NOT_RUN } from './exit-status.ts';
 import { converse, passSize } from './terminal.ts';
 
-/** The exit status of `docker run` if the engine failed, and not the command. */
-export const NOT_RUN = 125;
 /** The command cannot be executed, or was not found. */
 const START_FAILURES = [126, 127];
 const ENDED = ['complete', 'failed', 'rejected', 'shutdown', 'orphaned'];

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
-import { Command, type CommanderError, type ParseOptionsResult } from 'commander';
+import { Command, type ParseOptionsResult } from 'commander';
 import { ApiError, callApi, type Loose, type ReplyOf } from '#proto/api/client.ts';
 import type { RunJson } from '#proto/api/services.ts';
 import { refused } from '#proto/base/errors.ts';
@@ -13,7 +13,8 @@ import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { parseVariable } from '../option-values.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
-import { NOT_RUN, OneOffTask } from './one-off-task.ts';
+import { exitForUsage, NOT_RUN } from './exit-status.ts';
+import { OneOffTask } from './one-off-task.ts';
 
 interface RunOpts {
   readonly env?: readonly string[];
@@ -71,13 +72,6 @@ export function runCommand(): Command {
         process.exitCode = NOT_RUN;
       }
     });
-}
-
-/** Ends the process after the help, or after a wrong command line, with a status that is not taken for the command's. */
-export function exitForUsage({ code, exitCode }: CommanderError): never {
-  if (code === 'commander.unknownOption')
-    console.error('If it belongs to the command, put -- before the command.');
-  process.exit(exitCode === 0 ? 0 : NOT_RUN);
 }
 
 function bodyOf(args: readonly string[], opts: RunOpts): Loose<RunJson> {

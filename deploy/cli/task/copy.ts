@@ -5,8 +5,6 @@ import { withProgress } from '../progress/waiting.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
 import { type ChoiceOpts, chooseReplicas, chooseTask, indexOption, nodeOption } from './choose.ts';
 import type { CopyOpts } from './copy-paths.ts';
-import { download } from './download.ts';
-import { upload } from './upload.ts';
 
 const NOTE = `
 A copy to a service goes to all its replicas, and a copy from it comes from the first.
@@ -42,8 +40,17 @@ export function copyCommand(): Command {
       await withProgress(
         'copying',
         from
-          ? download({ client, id: await chooseTask(client, name, opts) }, path, target, opts)
-          : upload(source, { client, replicas: await chooseReplicas(client, name, opts), path }, opts),
+          ? (await import('./download.ts')).download(
+              { client, id: await chooseTask(client, name, opts) },
+              path,
+              target,
+              opts,
+            )
+          : (await import('./upload.ts')).upload(
+              source,
+              { client, replicas: await chooseReplicas(client, name, opts), path },
+              opts,
+            ),
       );
     });
 }
