@@ -1,5 +1,3 @@
-import { randomBytes } from 'node:crypto';
-
 /** The only source of randomness. Tests pass a seeded one, so that a failed run can be repeated. */
 export interface Random {
   /** A number in [0, 1). */
@@ -13,6 +11,11 @@ export const systemRandom: Random = {
   next: () => randomBytes(4).readUInt32LE() / 2 ** 32,
   bytes: (count) => randomBytes(count),
 };
+
+/** An import would load node:crypto for every command of the client that might have to retry. */
+function randomBytes(count: number): Buffer {
+  return process.getBuiltinModule('node:crypto').randomBytes(count);
+}
 
 /** Returns a generator (splitmix32) that yields the same numbers for the same seed. Not for secrets. */
 export function seededRandom(seed: number): Random {

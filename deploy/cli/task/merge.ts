@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { cp, lstat, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { refused } from '#proto/base/errors.ts';
@@ -24,7 +23,7 @@ export async function moveOrMerge(from: string, to: string): Promise<void> {
 
 /** `cp` deletes the old file first, so a copy straight to `to` would leave neither file on a full disk. */
 async function replaceByCopy(from: string, to: string): Promise<void> {
-  const copy = join(dirname(to), `.shoal-cp-${randomUUID()}`);
+  const copy = join(dirname(to), `.shoal-cp-${crypto.randomUUID()}`);
   try {
     await cp(from, copy, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true });
     await rename(copy, to);
