@@ -37,3 +37,22 @@ export function printList<Item>(opts: ListOpts, items: readonly Item[], form: Li
   else if (opts.quiet) for (const key of new Set(items.map(form.key))) console.log(printable(key));
   else printTable(form.headings, items.map(form.row));
 }
+
+/**
+ * Orders names as docker does, `web2` before `web10`, but whatever their case. `localeCompare` would first load the data of
+ * all languages, which takes a third of Node's own start.
+ */
+export function compareNames(a: string, b: string): number {
+  const [first, second] = [sortKeyOf(a), sortKeyOf(b)];
+  return first < second ? -1 : Number(first > second);
+}
+
+const DIGITS_MAX = 20;
+
+/** The separator of a stack comes first, so that the services of `shop` are before those of `shop-test`. */
+function sortKeyOf(name: string): string {
+  return name
+    .toLowerCase()
+    .replaceAll('_', ' ')
+    .replace(/\d+/g, (digits) => digits.padStart(DIGITS_MAX, '0'));
+}

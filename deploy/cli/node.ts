@@ -7,7 +7,7 @@ import { DRAIN_LABELS } from '#proto/types/drain.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addServerCommands } from './fleet/commands.ts';
-import { addList, type ListOpts, printList } from './list.ts';
+import { addList, compareNames, type ListOpts, printList } from './list.ts';
 import { addNodeLoad } from './load/chart.ts';
 import { availabilityOption } from './option-values.ts';
 import { printJson } from './output.ts';
@@ -161,9 +161,7 @@ async function listNodes(opts: ListOpts, command: Command): Promise<void> {
   const client = clientFor(command);
   const nodes = await callApi(client, 'GET /nodes');
   const self = await selfOf(client);
-  nodes.sort((a, b) =>
-    (a.Description.Hostname ?? '').localeCompare(b.Description.Hostname ?? '', 'en', { numeric: true }),
-  );
+  nodes.sort((a, b) => compareNames(a.Description.Hostname ?? '', b.Description.Hostname ?? ''));
   const drains = opts.quiet ? undefined : await drainsOf(client, nodes);
   printList(opts, nodes, {
     headings: ['ID', 'HOSTNAME', 'STATUS', 'AVAILABILITY', 'MANAGER STATUS', 'ENGINE VERSION'],

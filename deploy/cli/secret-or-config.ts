@@ -5,7 +5,7 @@ import { callApi } from '#proto/api/client.ts';
 import { humanAge } from '#proto/text/age.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
-import { addList, type ListOpts, printList } from './list.ts';
+import { addList, compareNames, type ListOpts, printList } from './list.ts';
 import { printJson } from './output.ts';
 import { followRotation } from './progress/rotation.ts';
 
@@ -77,7 +77,7 @@ async function dataOf(file: string): Promise<string> {
 
 async function list(client: EngineClient, kind: Kind, opts: ListOpts): Promise<void> {
   const objects = [...(await callApi(client, `GET /${kind}s`))];
-  objects.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
+  objects.sort((a, b) => compareNames(a.Spec.Name, b.Spec.Name));
   const ago = (time: string): string => `${humanAge(Date.parse(time), Date.now())} ago`;
   printList(opts, objects, {
     headings: ['ID', 'NAME', 'CREATED', 'UPDATED'],

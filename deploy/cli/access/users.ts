@@ -3,7 +3,7 @@ import type { CodeView, UserView } from '#proto/api/access.ts';
 import { callApi } from '#proto/api/client.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { clientFor } from '../context.ts';
-import { addList, type ListOpts, printList } from '../list.ts';
+import { addList, compareNames, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
 import { askHidden, askNewPassword, inputLines } from '../secret-input.ts';
 import { consoleLink } from './browser.ts';
@@ -30,7 +30,7 @@ export function userCommand(): Command {
     .description('List the users with their roles')
     .action(async (opts: ListOpts) => {
       const users = await callApi(clientFor(user), 'GET /shoal/access/users');
-      users.sort((a, b) => a.Name.localeCompare(b.Name));
+      users.sort((a, b) => compareNames(a.Name, b.Name));
       printList(opts, users, {
         headings: ['NAME', 'ROLES', 'PASSWORD', 'CREATED'],
         row: rowOf,

@@ -4,7 +4,7 @@ import { invalid } from '#proto/base/errors.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { rotateKeys } from '../fleet/tunnels.ts';
-import { addList, type ListOpts, printList } from '../list.ts';
+import { addList, compareNames, type ListOpts, printList } from '../list.ts';
 import { printJson, printTable } from '../output.ts';
 import { HEADINGS, rowsOf } from '../route/text.ts';
 import { addRuleCommands } from './rules.ts';
@@ -66,7 +66,7 @@ export function networkCommand(): Command {
 
 async function list(opts: ListOpts, command: Command): Promise<void> {
   const networks = await callApi(clientFor(command), 'GET /networks');
-  networks.sort((a, b) => a.Name.localeCompare(b.Name));
+  networks.sort((a, b) => compareNames(a.Name, b.Name));
   printList(opts, networks, {
     headings: ['NETWORK ID', 'NAME', 'DRIVER', 'SCOPE'],
     row: ({ Id, Name, Driver, Scope }) => [Id.slice(0, 12), Name, Driver, Scope],

@@ -3,7 +3,7 @@ import { callApi } from '#proto/api/client.ts';
 import type { PublishedPortJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
-import { addList, type ListOpts, printList } from '../list.ts';
+import { addList, compareNames, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
 import { printTasks } from '../tasks.ts';
 
@@ -42,7 +42,7 @@ export function addReads(service: Command): void {
 
 async function listServices(client: EngineClient, opts: ListOpts): Promise<void> {
   const services = await callApi(client, 'GET /services', { query: { status: true } });
-  services.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
+  services.sort((a, b) => compareNames(a.Spec.Name, b.Spec.Name));
   printList(opts, services, {
     headings: ['ID', 'NAME', 'MODE', 'REPLICAS', 'IMAGE', 'PORTS'],
     row: rowOf,

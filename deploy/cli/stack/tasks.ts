@@ -4,7 +4,7 @@ import type { TaskJson } from '#proto/api/docker.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { STACK_LABEL, shortName } from '#proto/types/stacks.ts';
 import { clientFor } from '../context.ts';
-import type { ListOpts } from '../list.ts';
+import { compareNames, type ListOpts } from '../list.ts';
 import { printJson } from '../output.ts';
 import { outputFor } from '../terminal.ts';
 import { shownTasks, taskLines } from './task-lines.ts';
@@ -31,7 +31,7 @@ export async function listTasks(stack: string, opts: TasksOpts, command: Command
   const nodeOf = ({ NodeID = '' }: TaskJson): string => hostnames.get(NodeID) ?? NodeID.slice(0, 12);
   const byService = Map.groupBy(shownTasks(tasks, opts.all), ({ ServiceID }) => ServiceID);
   const groups = services
-    .toSorted((a, b) => a.Spec.Name.localeCompare(b.Spec.Name))
+    .toSorted((a, b) => compareNames(a.Spec.Name, b.Spec.Name))
     .map(({ ID, Spec, Stopped }) => ({
       isStopped: Stopped === true,
       name: shortName(stack, Spec.Name),

@@ -115,7 +115,7 @@ async function runningOf(
     isLeaving(task) ? STATES.length : STATES.indexOf(task.Status.State);
   const [first, ...others] = tasks
     .filter(({ Status }) => STATES.includes(Status.State))
-    .sort((a, b) => rank(a) - rank(b) || (a.Slot ?? 0) - (b.Slot ?? 0) || a.ID.localeCompare(b.ID));
+    .sort((a, b) => rank(a) - rank(b) || (a.Slot ?? 0) - (b.Slot ?? 0) || (a.ID < b.ID ? -1 : 1));
   if (first !== undefined) return [first, ...others];
   const { Stopped } = await callApi(client, 'GET /services/{id}', { id: service });
   if (Stopped)
