@@ -54,11 +54,8 @@ function prefersProject(command: Command): boolean {
 
 /** Throws if the name is one of the project's, and that belongs to another cluster. */
 async function fullNameOf(name: string, command: Command): Promise<string> {
-  const isTaken = (await specsOf(command, { name: [name] }))?.some(
-    ({ Name, Labels }) => Name === name || (command.name() === 'logs' && stackOf(Labels) === name),
-  );
   const isPreferred = prefersProject(command);
-  if (isTaken !== false && !isPreferred) return name;
+  if (!isPreferred && (await isFullName(name, command)) !== false) return name;
   const all = (await specsOf(command, { label: [STACK_LABEL] })) ?? [];
   const candidates = all.filter(({ Name, Labels }) => Name === `${stackOf(Labels)}_${name}`);
   const project = await projectFor(command).catch((error: unknown) => {
@@ -76,9 +73,18 @@ async function fullNameOf(name: string, command: Command): Promise<string> {
   // Logs outlive a service that a failed deployment has removed again.
   const hasOldLogs = command.name() === 'logs' && name !== stack;
   if (isMeant && (isPreferred || hasOldLogs)) return name.startsWith(`${stack}_`) ? name : `${stack}_${name}`;
+  if (!isMeant && candidates.length === 0) return name;
+  const isTaken = isPreferred && (await isFullName(name, command));
   if (!isTaken && candidates.length > 0) suggest(name, candidates);
-  if (isTaken === false && (isMeant || candidates.length > 0)) await refuseIdPrefix(name, command);
+  if (isTaken === false) await refuseIdPrefix(name, command);
   return name;
+}
+
+/** Returns undefined if the daemon does not tell. */
+async function isFullName(name: string, command: Command): Promise<boolean | undefined> {
+  return (await specsOf(command, { name: [name] }))?.some(
+    ({ Name, Labels }) => Name === name || (command.name() === 'logs' && stackOf(Labels) === name),
+  );
 }
 
 /** The manager takes an unknown name as the start of an id, and a random id can start with `db`. */
