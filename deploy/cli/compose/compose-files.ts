@@ -3,9 +3,8 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { invalid } from '#proto/base/errors.ts';
-import { fetchedPlugin } from '../docker-programs.ts';
 import { readMessages } from './compose-messages.ts';
-import { type ComposeOutput, type ComposeProgram, findCompose } from './compose-program.ts';
+import { type ComposeOutput, type ComposeProgram, findAnyCompose } from './compose-program.ts';
 import { withJobsAsServices, withWrittenJobs } from './jobs.ts';
 import { type ComposeModel, entryOf } from './model.ts';
 import { parseModel, parseOutput } from './parse-output.ts';
@@ -27,7 +26,7 @@ export class ComposeFiles {
   readonly #input: Uint8Array | undefined;
 
   static async open(given: LoadOpts): Promise<ComposeFiles> {
-    const program = await findCompose(given, fetchedPlugin('compose'));
+    const program = await (given.compose ?? findAnyCompose(given));
     const input = given.files?.includes('-') ? await buffer(process.stdin) : undefined;
     const files = new ComposeFiles(given, program, input);
     const extra = files.previewFile;

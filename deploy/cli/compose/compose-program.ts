@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { refused } from '#proto/base/errors.ts';
 import { howToInstall } from '../docker-advice.ts';
+import { fetchedPlugin } from '../docker-programs.ts';
 import { readMessages } from './compose-messages.ts';
 
 export interface RunOpts {
@@ -45,6 +46,11 @@ export async function findCompose(opts: RunOpts, fetched?: string): Promise<Comp
   throw refused(
     `Docker Compose 2 or later reads the Compose files, but ${found}. ${howToInstall('compose')}`,
   );
+}
+
+/** Like `findCompose`, with the program that a checkout has fetched. */
+export function findAnyCompose(opts: RunOpts): Promise<ComposeProgram> {
+  return findCompose(opts, fetchedPlugin('compose'));
 }
 
 async function run(

@@ -7,6 +7,7 @@ import { isJsonObject } from '#proto/base/json.ts';
 import { decodeText } from '#proto/base/text.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import { checkAliases } from './aliases.ts';
+import type { ComposeProgram } from './compose-program.ts';
 import { interpolated, type LookUp } from './variables/interpolate.ts';
 import { loadYaml } from './yaml.ts';
 
@@ -33,6 +34,8 @@ export interface LoadOpts {
   readonly isStrict?: boolean;
   /** The files are deployed as this preview, whose stack is `name`. */
   readonly preview?: PreviewPlace | undefined;
+  /** A search for Compose that has begun already. */
+  readonly compose?: Promise<ComposeProgram> | undefined;
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
 }

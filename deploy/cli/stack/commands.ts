@@ -50,9 +50,16 @@ export function deployCommand(): Command {
     .option('--no-backup', 'make no backup, although a service has the label shoal.deploy.backup')
     .option('--ignore-requests', 'do not roll back if the new tasks fail more requests than the old ones')
     .addHelpText('after', EXIT_HELP)
-    .action(async (name: string | undefined, opts: DeployOpts) => {
-      await (await import('./deploy.ts')).deploy(name, opts, command);
-    });
+    .action(loadAndDeploy);
+}
+
+/** Compose starts and tells its version while the modules of a deployment are loaded. */
+async function loadAndDeploy(name: string | undefined, opts: DeployOpts, command: Command): Promise<void> {
+  const { findAnyCompose } = await import('../compose/compose-program.ts');
+  const compose = findAnyCompose({ cwd: process.cwd(), env: process.env });
+  // The failure is reported when the files are read.
+  compose.catch(() => undefined);
+  await (await import('./deploy.ts')).deploy(name, { ...opts, compose }, command);
 }
 
 function withFileOptions(command: Command): Command {
@@ -225,7 +232,7 @@ function addPlan(stack: Command): void {
         if (first === undefined || (second === undefined && !isFileName(first))) {
           if (opts.prune)
             plan.error('error: --prune needs a FILE; "shoal deploy" removes such services by default');
-          return (await import('./deploy.ts')).deploy(first, { ...opts, dryRun: true }, plan);
+          return loadAndDeploy(first, { ...opts, dryRun: true }, plan);
         }
         if (
           opts.file ||

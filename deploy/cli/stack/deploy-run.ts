@@ -4,6 +4,7 @@ import { formatProblem } from '#proto/text/deployment-problems.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import type { Upload } from '../compose/folders/places.ts';
 import type { LoadedStack } from '../compose/load.ts';
+import type { LoadOpts } from '../compose/project-files.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { counted } from '../terminal.ts';
 import type { PullOpts } from './build/pulls.ts';
@@ -14,6 +15,8 @@ import { EXIT, type Outcome, type WatchModules } from './watch.ts';
 /* What the steps of one `shoal deploy` share. */
 
 export interface DeployOpts extends PullOpts, ProjectOpts {
+  /** No option: the search for Compose, if it has begun. */
+  readonly compose?: LoadOpts['compose'];
   readonly profile?: readonly string[];
   readonly only?: readonly string[];
   /** False with `--no-deps`. */

@@ -152,6 +152,7 @@ function loadOptsOf(name: string | undefined, opts: DeployOpts): LoadOpts {
     envFiles,
     projectDirectory,
     isStrict: opts.strict === true,
+    compose: opts.compose,
     cwd: process.cwd(),
     env: process.env,
   };
