@@ -5,7 +5,7 @@ import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 
 /** Each piece is one chunk of the request. An archive of small files would otherwise have one for each header. */
-const PIECE_BYTES = 256 * 1024;
+const PIECE_BYTES = 2 ** 20;
 
 export interface PackOpts {
   /** Files keep their owners, instead of belonging to root. */
