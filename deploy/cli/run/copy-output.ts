@@ -14,6 +14,8 @@ export function write(stream: NodeJS.WriteStream, data: Buffer): Promise<void> {
 }
 
 const HEADER_BYTES = 8;
+/** With more pieces in a chunk, one copy costs less than a write for each. */
+const SEPARATE_PIECES_MAX = 3;
 const STREAMS = ['stdin', 'stdout', 'stderr', 'error'] as const;
 
 interface Frame {
@@ -23,32 +25,40 @@ interface Frame {
 }
 
 /**
- * Splits a multiplexed stream of the Engine API into its frames, and joins those of one stream that arrive together.
- * Throws if it ends within a frame.
+ * Splits a multiplexed stream of the Engine API into the data of its streams. A frame is passed on as it arrives, because
+ * joining its chunks would copy it; only the daemon's reason comes whole. Throws if the stream ends within a frame.
  */
 export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
   let rest: Buffer = Buffer.alloc(0);
-  const later: Buffer[] = [];
-  let laterBytes = 0;
+  let stream: Frame['stream'] = 'stdout';
+  let missingBytes = 0;
   for await (const chunk of chunks) {
-    later.push(chunk);
-    laterBytes += chunk.length;
-    // TLS delivers a large frame in many chunks. Joining at each would copy its start again and again.
-    if (rest.length + laterBytes < frameEnd(rest)) continue;
-    rest = Buffer.concat([rest, ...later.splice(0)]);
-    laterBytes = 0;
-    const runs: { readonly stream: Frame['stream']; readonly pieces: Buffer[] }[] = [];
-    for (let end = frameEnd(rest); end <= rest.length; end = frameEnd(rest)) {
-      const stream = STREAMS[rest.readUInt8(0)] ?? 'error';
-      if (runs.at(-1)?.stream !== stream) runs.push({ stream, pieces: [] });
-      runs.at(-1)?.pieces.push(rest.subarray(HEADER_BYTES, end));
-      rest = rest.subarray(end);
+    rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    const pieces: Frame[] = [];
+    while (rest.length >= (missingBytes > 0 ? 1 : HEADER_BYTES)) {
+      if (missingBytes === 0) {
+        const frameBytes = rest.readUInt32BE(HEADER_BYTES / 2);
+        stream = STREAMS[rest.readUInt8(0)] ?? 'error';
+        if (stream === 'error' && rest.length < HEADER_BYTES + frameBytes) break;
+        missingBytes = frameBytes;
+        rest = rest.subarray(HEADER_BYTES);
+      }
+      const data = rest.subarray(0, missingBytes);
+      pieces.push({ stream, data });
+      missingBytes -= data.length;
+      rest = rest.subarray(data.length);
     }
-    for (const { stream, pieces } of runs) yield { stream, data: Buffer.concat(pieces) };
+    yield* pieces.length > SEPARATE_PIECES_MAX ? joined(pieces) : pieces;
   }
-  if (rest.length + laterBytes > 0) throw new ShoalError('UNAVAILABLE', 'the output ends within a frame');
+  if (rest.length + missingBytes > 0) throw new ShoalError('UNAVAILABLE', 'the output ends within a frame');
 }
 
-function frameEnd(bytes: Buffer): number {
-  return HEADER_BYTES + (bytes.length < HEADER_BYTES ? 0 : bytes.readUInt32BE(HEADER_BYTES / 2));
+/** Joins neighbours of the same stream. */
+function joined(pieces: readonly Frame[]): Frame[] {
+  const runs: { readonly stream: Frame['stream']; readonly data: Buffer[] }[] = [];
+  for (const { stream, data } of pieces) {
+    if (runs.at(-1)?.stream !== stream) runs.push({ stream, data: [] });
+    runs.at(-1)?.data.push(data);
+  }
+  return runs.map(({ stream, data }) => ({ stream, data: Buffer.concat(data) }));
 }

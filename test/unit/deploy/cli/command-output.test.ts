@@ -23,6 +23,12 @@ test('frames: every byte keeps its stream and its place, wherever the chunks end
   );
 });
 
+test('frames: the reason of the daemon comes whole', async (t) => {
+  const frame = Buffer.from('\x03\0\0\0\0\0\0\x04lost');
+  const read = await Array.fromAsync(framesOf(Readable.from([...frame].map((byte) => Buffer.of(byte)))));
+  t.deepEqual(read, [{ stream: 'error', data: Buffer.from('lost') }]);
+});
+
 test('frames: output that ends within a frame is an error', async (t) => {
   const cut = streamFrame('stdout', Buffer.from('text')).subarray(0, -1);
   await t.throwsAsync(Array.fromAsync(framesOf(Readable.from([cut]))), { message: /ends within a frame/ });
