@@ -6,7 +6,7 @@ import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/co
 import { DRAIN_LABELS } from '#proto/types/drain.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
-import { addServerCommands } from './fleet/commands.ts';
+import { addServerCommands } from './fleet/node-commands.ts';
 import { addList, compareNames, type ListOpts, printList } from './list.ts';
 import { addNodeLoad } from './load/chart.ts';
 import { availabilityOption } from './option-values.ts';

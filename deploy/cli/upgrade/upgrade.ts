@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { printPlanHeading } from '../cluster-name.ts';
 import { addressFor, clientFor } from '../context.ts';
-import { withConfirmation, withPackageOption } from '../fleet/commands.ts';
+import { withConfirmation, withPackageOption } from '../fleet/node-commands.ts';
 import { printJson, printTable } from '../output.ts';
 import type { ApplyOpts } from './apply.ts';
 import { refuseFormerEncryption } from './encrypted-networks.ts';
