@@ -40,6 +40,12 @@ export interface LogDriver {
     address: string,
     run: (argv: readonly string[]) => Promise<string>,
   ): Promise<boolean>;
+  /** Returns the last segment that the follower has completed, as its server knows it; undefined if that does not respond. */
+  lastCompleted(
+    setup: LogSetup,
+    address: string,
+    run: (argv: readonly string[]) => Promise<string>,
+  ): Promise<string | undefined>;
   /** Returns the first segment from `first` on that is missing although the log goes on. */
   gapIn(segments: readonly Segment[], first: string): string | undefined;
   /** Returns the name of the oldest segment that a replay onto the copy may need. */

@@ -89,6 +89,26 @@ test.serial(
   },
 );
 
+test.serial(
+  'a follower that returns from a snapshot begins anew, if the server has deleted the log since',
+  async (t) => {
+    t.timeout(10 * MINUTE_MS);
+    const nodes = await database.untilNoLoss();
+    const server = lab.server(nodes.follower);
+    await server.disk.takeSnapshot();
+    const [segment = ''] = await queryAt(database.url, 'SELECT pg_walfile_name(pg_current_wal_lsn())');
+    await waitFor('the segment is deleted', async () => {
+      const isKept = `SELECT min(name) <= '${segment}' FROM pg_ls_waldir() WHERE length(name) = 24`;
+      return (await queryAt(database.url, 'SELECT pg_switch_wal()', 'CHECKPOINT', isKept)).at(-1) === 'f';
+    });
+    await server.powerOff();
+    await waitFor('the claim has ended', async () => !(await database.saysNoLoss()));
+    server.disk.swapWithSnapshot();
+    await server.powerOn();
+    t.deepEqual(await database.untilNoLoss(), nodes);
+  },
+);
+
 for (const role of ['follower', 'data'] as const)
   test.serial(`commits go on while the ${role}'s daemon is stopped`, async (t) => {
     t.timeout(10 * MINUTE_MS);

@@ -28,6 +28,8 @@ export interface FollowerProcesses {
   contact(key: ChainKey): ContactSample | undefined;
   /** Returns whether the follower has stored all that its server had committed at the time of the call. */
   catchUp(key: ChainKey, spec: FollowerSpec, signal: AbortSignal): Promise<boolean>;
+  /** Returns the last segment that the follower has completed, as its server knows it. Never rejects. */
+  lastCompleted(key: ChainKey, spec: FollowerSpec, signal: AbortSignal): Promise<string | undefined>;
   /** Returns why the follower has failed, if it has in the last seconds. */
   recentError(key: ChainKey): Promise<string | undefined>;
 }
@@ -58,7 +60,8 @@ export class ChainKeeper implements AsyncDisposable {
   #interrupt = new AbortController();
   #wanted: FollowerSpec | undefined;
   #isClosing = false;
-  #isStopped = false;
+  #isAsking = false;
+  readonly #stopping = new AbortController();
   #silence: Silence | undefined;
   #failing: { readonly sinceMs: number; readonly error: string } | undefined;
   #upkeepAtMs = 0;
@@ -120,7 +123,7 @@ export class ChainKeeper implements AsyncDisposable {
 
   /** Leaves the follower running. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isStopped = true;
+    this.#stopping.abort();
     this.#interrupt.abort();
     await this.#passes.idle();
     this.#cancelTimer?.();
@@ -140,7 +143,7 @@ export class ChainKeeper implements AsyncDisposable {
   async #pass(): Promise<string | undefined> {
     const { clock, onChange } = this.#modules;
     this.#cancelTimer?.();
-    if (this.#isStopped) return 'the agent is stopping';
+    if (this.#stopping.signal.aborted) return 'the agent is stopping';
     this.#interrupt = new AbortController();
     const { signal } = this.#interrupt;
     const failure = await this.#reconcile(signal).then(() => undefined, messageOf);
@@ -168,6 +171,19 @@ export class ChainKeeper implements AsyncDisposable {
     await this.#log.keepUp(() => this.#facts(), signal);
     await this.#follow(signal);
     this.#noteFailure(this.#wanted && (await processes.recentError(this.#key)));
+    if (this.#wanted && this.#failing && !this.#silence && !this.#isAsking)
+      void this.#askServer(this.#wanted);
+  }
+
+  /**
+   * After a return from a snapshot, the server may have deleted the log with which the follower has to go on. Passes do not wait
+   * for the reply, because they must keep watching the contact.
+   */
+  async #askServer(spec: FollowerSpec): Promise<void> {
+    this.#isAsking = true;
+    const completed = await this.#modules.processes.lastCompleted(this.#key, spec, this.#stopping.signal);
+    if (completed !== undefined) this.#log.expect(completed);
+    this.#isAsking = false;
   }
 
   /** The data's node asks only while no server runs, so the log has its end. */

@@ -9,7 +9,14 @@ import type { LogDriver } from '../log-driver.ts';
 import { standbyCopyOf } from '../replay/copy-paths.ts';
 import type { ChainFolders } from './chain-folders.ts';
 import { type ChainKey, FIRST_SEGMENT, type Segment, type StoredChain } from './plan/chain.ts';
-import { type ChainFacts, copyNeedOf, hasEnded, isCurrent, missingSegmentOf } from './plan/duties.ts';
+import {
+  type ChainFacts,
+  copyNeedOf,
+  endsBefore,
+  hasEnded,
+  isCurrent,
+  missingSegmentOf,
+} from './plan/duties.ts';
 import { retentionOf } from './plan/retention.ts';
 
 /** Uploads the log to the backup repository. */
@@ -41,6 +48,7 @@ export class ChainLog {
   readonly #modules: ChainLogModules;
   #stored: StoredChain | undefined;
   #isFull = false;
+  #completed = FIRST_SEGMENT;
   /** What the standby copy with this id needs. Without `from`, that could not be read. */
   #copy: { readonly id: number; readonly from?: string; readonly atMs: number } | undefined;
 
@@ -59,6 +67,11 @@ export class ChainLog {
     return this.#isFull;
   }
 
+  /** Notes a segment that the follower has completed. The next check looks for it. Unlike the others, this call may overlap. */
+  expect(completed: string): void {
+    this.#completed = completed;
+  }
+
   async create(stamp: VolumeStamp): Promise<void> {
     await this.#modules.folders.create({ ...this.#key, stamp });
     this.#stored = { ...this.#key, stamp };
@@ -72,6 +85,8 @@ export class ChainLog {
   /** Returns the segments. Stores which there are, or the fault if one is missing. */
   async check(): Promise<Segment[]> {
     if (this.#stored === undefined) return [];
+    // A listing may be older than what is noted meanwhile.
+    const completed = this.#completed;
     const segments = await this.#modules.folders.segments(this.#key).catch((error: unknown) => {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     });
@@ -82,6 +97,10 @@ export class ChainLog {
     const missing = missingSegmentOf(this.#stored, segments, this.#modules.driver.gapIn);
     const [first, last] = [this.#stored.range?.first ?? segments[0]?.name, segments.at(-1)?.name];
     if (missing !== undefined) await this.#break(`segment ${missing} of its log is missing, or cut off`);
+    else if (endsBefore(segments, completed))
+      await this.#break(
+        `its log lacks segment ${completed}, which it has confirmed: the disk has gone back in time`,
+      );
     else if (first && last) await this.#store({ range: { first, last } });
     return segments;
   }

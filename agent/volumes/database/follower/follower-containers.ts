@@ -18,7 +18,7 @@ import type { FollowerSpec } from './plan/duties.ts';
 
 export interface FollowerContainersModules extends HelperModules {
   readonly folders: Pick<ChainFolders, 'logPathOf'>;
-  readonly driver: Pick<LogDriver, 'follower' | 'catchUp'>;
+  readonly driver: Pick<LogDriver, 'follower' | 'catchUp' | 'lastCompleted'>;
   readonly engine: HelperModules['engine'] & Pick<Engine, 'execs'>;
 }
 
@@ -28,7 +28,7 @@ const SPEC_LABEL = 'spec';
 const NOBODY = { uid: 65_534, gid: 65_534 };
 /** Longer than an attempt to connect takes. */
 const RECENT_MS = 6_000;
-const CATCH_UP_MS_MAX = 20_000;
+const QUESTIONS_MS_MAX = 20_000;
 const POSITIONS_BYTES_MAX = 4_096;
 
 /** Runs each follower as a container on a network of its server. The password is only in its memory. */
@@ -92,13 +92,27 @@ export class FollowerContainers implements FollowerProcesses {
   }
 
   async catchUp(key: ChainKey, { setup, task }: FollowerSpec, signal: AbortSignal): Promise<boolean> {
-    const { engine, driver } = this.#modules;
+    return await this.#modules.driver
+      .catchUp(setup, task.address, this.#beside(key, signal))
+      .catch(() => false);
+  }
+
+  async lastCompleted(
+    key: ChainKey,
+    { setup, task }: FollowerSpec,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const run = this.#beside(key, signal);
+    return await this.#modules.driver.lastCompleted(setup, task.address, run).catch(() => undefined);
+  }
+
+  /** Returns a function that runs a program in the follower's container. Without one, there is no output. */
+  #beside(key: ChainKey, signal: AbortSignal): (argv: readonly string[]) => Promise<string> {
+    const { execs } = this.#modules.engine;
     const container = this.#find(key).find(({ isRunning }) => isRunning);
-    if (container === undefined) return false;
-    const limited = AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS_MAX)]);
-    const run = async (argv: readonly string[]): Promise<string> =>
-      (await engine.execs.runToEnd(container, argv, POSITIONS_BYTES_MAX, limited)).output;
-    return await driver.catchUp(setup, task.address, run).catch(() => false);
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(QUESTIONS_MS_MAX)]);
+    return async (argv) =>
+      container ? (await execs.runToEnd(container, argv, POSITIONS_BYTES_MAX, limited)).output : '';
   }
 
   #find(key: ChainKey): Container[] {

@@ -18,7 +18,15 @@ import { POSTGRES } from '../source/postgres/postgres.ts';
 import { wordsOf } from '../source/task-programs.ts';
 import { type CopyFacts, isPastLog, judgeCopy, judgeLog, type Stretch, type Verdict } from './plan/check.ts';
 import { type Control, formatTime, parseControl, parseWalk, type Walk } from './plan/outputs.ts';
-import { formatPosition, gapIn, parsePosition, segmentAt, startOf, timelineOf } from './plan/positions.ts';
+import {
+  formatPosition,
+  gapIn,
+  lastCompletedIn,
+  parsePosition,
+  segmentAt,
+  startOf,
+  timelineOf,
+} from './plan/positions.ts';
 import * as scripts from './scripts.ts';
 import { dataBytesIn, lengthAt, readableFilesIn, segmentsIn } from './segments.ts';
 
@@ -46,6 +54,8 @@ export function postgresDriver(run: RunProgram): LogDriver {
       }
       return false;
     },
+    lastCompleted: async ({ chainId, port }, address, runBeside) =>
+      lastCompletedIn(await runBeside(scripts.positionsCommand(chainId, address, port))),
     gapIn: (segments, first) =>
       gapIn(
         segments,

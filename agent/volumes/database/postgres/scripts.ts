@@ -32,11 +32,11 @@ export function followCommand(chainId: string, address: string, port: number): s
   return shell(FOLLOW, ...options, ...places);
 }
 
-/** Prints the server's position, and that up to which the follower has synced its files. */
+/** Prints the server's position, that up to which the follower has synced its files, and the size of a segment. */
 export function positionsCommand(chainId: string, address: string, port: number): string[] {
   // A busy server is slow to admit a client, and without a reply the range that can be restored does not grow.
   const connection = `host=${address} port=${port} user=${ROLE} replication=true connect_timeout=15`;
-  const commands = ['IDENTIFY_SYSTEM', `READ_REPLICATION_SLOT ${slotOf(chainId)}`];
+  const commands = ['IDENTIFY_SYSTEM', `READ_REPLICATION_SLOT ${slotOf(chainId)}`, 'SHOW wal_segment_size'];
   return ['psql', '-XAtw', ...commands.map((command) => `--command=${command}`), connection];
 }
 

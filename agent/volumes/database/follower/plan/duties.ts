@@ -69,6 +69,12 @@ export function copyNeedOf(facts: ChainFacts): 'none' | 'all' | number {
   return standby?.nodeId === self && standby.chainId === chainId ? standby.id : 'all';
 }
 
+/** Whether a directory ends before a segment that its follower has completed. An empty one begins anew, which the standby copy notices. */
+export function endsBefore(segments: readonly Segment[], completed: string): boolean {
+  const last = segments.at(-1);
+  return last !== undefined && (last.isPartial ? last.name <= completed : last.name < completed);
+}
+
 /** Returns the first segment that the directory had or must have, and lacks. `gapIn` is that of the driver. */
 export function missingSegmentOf(
   { range }: StoredChain,

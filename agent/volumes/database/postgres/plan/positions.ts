@@ -43,6 +43,15 @@ export function gapIn(segments: readonly Segment[], first: string, segmentBytes:
   return undefined;
 }
 
+/** Returns the segment before the position of the slot, from the output of `positionsCommand`. */
+export function lastCompletedIn(output: string): string | undefined {
+  const [, position, timeline = '', size = '', unit] =
+    /^physical\|([0-9A-F/]+)\|(\d+)\n(\d+)([MG])B$/m.exec(output) ?? [];
+  if (position === undefined) return undefined;
+  const segmentBytes = Number(size) * 2 ** (unit === 'G' ? 30 : 20);
+  return segmentAt(parsePosition(position) - BigInt(segmentBytes), hex(BigInt(timeline)), segmentBytes);
+}
+
 function hex(number: bigint): string {
   return number.toString(16).toUpperCase().padStart(8, '0');
 }

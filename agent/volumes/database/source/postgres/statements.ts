@@ -30,6 +30,10 @@ const ROLE_STATE = `(SELECT md5(concat(rolpassword, rolcanlogin, rolreplication,
 const IS_IN_THE_WAY = `EXISTS (SELECT FROM pg_locks WHERE classid = 'pg_database'::regclass
   AND objid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND mode IN ('ShareLock', 'AccessExclusiveLock'))`;
 
+/** A follower whose disk has gone back in time takes its slot back, possibly to a segment that is deleted. `wal_status` does not show that. */
+const HAS_SEGMENT = `CASE WHEN NOT active AND restart_lsn < ${END}
+  THEN (pg_stat_file('pg_wal/' || pg_walfile_name(restart_lsn + 1), true)).size IS NOT NULL ELSE true END`;
+
 export function progressSql(slot: string): string {
   return `SELECT jsonb_build_object(
     'position', ${END} - '0/0',
@@ -41,7 +45,7 @@ export function progressSql(slot: string): string {
         'isStreaming', state = 'streaming' AND flush_lsn IS NOT NULL,
         'isAwaited', sync_state = 'sync' AND flush_lsn IS NOT NULL)
       FROM pg_replication_slots LEFT JOIN pg_stat_get_wal_senders() ON pid = active_pid
-      WHERE slot_name = ${quoted(slot)} AND restart_lsn IS NOT NULL AND wal_status <> 'lost'))`;
+      WHERE slot_name = ${quoted(slot)} AND restart_lsn IS NOT NULL AND wal_status <> 'lost' AND ${HAS_SEGMENT}))`;
 }
 
 const SETTINGS =

@@ -223,6 +223,17 @@ function upkeepTests(build: PostgresBuild): void {
     t.is(await db.slots(), '');
   });
 
+  releaseTest(`${build} chain: a slot counts as missing once its segment is deleted`, async (t) => {
+    await using db = await started();
+    await db.until('the chain is set up', ({ setup }) => setup);
+    const segment = await db.sql('SELECT pg_walfile_name(restart_lsn + 1) FROM pg_replication_slots');
+    await db.sql('CREATE TABLE one ()', 'SELECT pg_switch_wal()', 'CREATE TABLE two ()', 'CHECKPOINT');
+    t.is(db.report?.isBroken, undefined);
+    await db.shell('rm "$PGDATA/pg_wal/$1"', segment);
+    await db.until('the chain is broken', ({ isBroken }) => isBroken);
+    await eventually(t, () => db.slots(), '');
+  });
+
   releaseTest(`${build} chain: a changed configuration outgrows the standby copy`, async (t) => {
     await using db = await started();
     await db.until('the chain is set up', ({ setup }) => setup);

@@ -80,6 +80,19 @@ test('chain: a directory that is gone is broken, and is not begun again', async 
   t.deepEqual([lab.stored, lab.running], [undefined, undefined]);
 });
 
+for (const [completed, isBroken] of [
+  [4, undefined],
+  [5, true],
+  [9, true],
+] as const)
+  test(`chain: a follower that fails in segment 5, and has confirmed segment ${completed}`, async (t) => {
+    const lab = await following();
+    [lab.error, lab.completed] = ['cannot stream', nameOf(completed)];
+    await lab.clock.advance(12_000);
+    t.is(lab.followers.report('db')[0]?.isBroken, isBroken);
+    t.is(lab.running === undefined, isBroken === true);
+  });
+
 test('chain: one that begins after its standby copy is broken', async (t) => {
   const lab = new FollowerLab();
   lab.segments = [2];

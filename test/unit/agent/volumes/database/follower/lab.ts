@@ -52,6 +52,8 @@ export class FollowerLab {
   hasContact = true;
   isTrying = true;
   error: string | undefined;
+  /** What the server knows. */
+  completed: string | undefined;
   freeBytes = 2 ** 40;
   copy = { id: 1, needsFrom: 1 };
   archiveNeedsFrom: string | undefined;
@@ -89,6 +91,7 @@ export class FollowerLab {
           this.running = undefined;
         },
         catchUp: async () => false,
+        lastCompleted: async () => this.completed,
         contact: () =>
           this.running && { hasContact: this.hasContact, attempts: this.isTrying ? ++this.#attempts : 0 },
         recentError: async () => this.error,
