@@ -14,6 +14,8 @@ export const QUARTER = 15;
 export const FRAMES_KEPT = 2_880;
 /** Rows between two turns of the event loop, and in one message. */
 const SLICE_ROWS = 250;
+/** Each minute changes a few rows in several tables and indexes, and SQLite writes whole pages. */
+const PAGE_BYTES = 1_024;
 
 /** The samples of all subjects in one minute or quarter of an hour. */
 export interface Frame {
@@ -74,7 +76,8 @@ export class Frames implements Disposable {
   readonly #writing = new Mutex();
 
   constructor(folder: string, modules: { readonly clock: Pick<Clock, 'wallMs'>; readonly log: Log }) {
-    this.#database = new ExpendableDatabase({ path: join(folder, 'load.db'), schema: SCHEMA }, modules);
+    const opts = { path: join(folder, 'load.db'), schema: SCHEMA, pageBytes: PAGE_BYTES };
+    this.#database = new ExpendableDatabase(opts, modules);
     this.#clock = modules.clock;
   }
 

@@ -10,19 +10,28 @@ const SETTINGS = `
   PRAGMA cache_size = -256; PRAGMA journal_size_limit = 4194304;
 `;
 
+export interface ExpendableDatabaseOpts {
+  readonly path: string;
+  /** Runs whenever the file is opened. */
+  readonly schema: string;
+  /** An existing file keeps its size of pages. */
+  readonly pageBytes?: number;
+}
+
 /** A SQLite file that the daemon can do without. It is opened at the first use, and begins anew if it is damaged. */
 export class ExpendableDatabase implements Disposable {
   readonly #path: string;
   readonly #schema: string;
+  readonly #pageBytes: number;
   readonly #log: Log;
   readonly #statements = new Map<string, StatementSync>();
   #database: DatabaseSync | undefined;
   #isDisposed = false;
 
-  /** `schema` runs whenever the file is opened. */
-  constructor({ path, schema }: { readonly path: string; readonly schema: string }, { log }: { log: Log }) {
+  constructor({ path, schema, pageBytes = 4_096 }: ExpendableDatabaseOpts, { log }: { log: Log }) {
     this.#path = path;
     this.#schema = schema;
+    this.#pageBytes = pageBytes;
     this.#log = log;
   }
 
@@ -76,7 +85,7 @@ export class ExpendableDatabase implements Disposable {
     mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
     using stack = new DisposableStack();
     const database = stack.use(new DatabaseSync(this.#path));
-    database.exec(`${SETTINGS} BEGIN; ${this.#schema} COMMIT;`);
+    database.exec(`PRAGMA page_size = ${this.#pageBytes}; ${SETTINGS} BEGIN; ${this.#schema} COMMIT;`);
     stack.move();
     return database;
   }

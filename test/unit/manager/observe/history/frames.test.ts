@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { chartLines } from '#deploy/cli/load/chart-text.ts';
@@ -143,4 +143,13 @@ test('copies: two managers fill each other’s gaps, and keep the fuller part of
     );
     t.like(lab.frames.seriesOf('service', 'web'), [{ project: 'moved' }]);
   }
+});
+
+test('frames: a minute of one service writes less than 8 kB', async (t) => {
+  using lab = new FramesLab();
+  const loggedBytes = (): number => statSync(join(lab.folder, 'load.db-wal')).size;
+  await lab.put(0, { requests: 1 });
+  const before = loggedBytes();
+  await lab.put(1, { requests: 1 });
+  t.true(loggedBytes() - before < 8_000);
 });
