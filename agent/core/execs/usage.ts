@@ -3,7 +3,7 @@ import type { Container } from '../containers/container.ts';
 import type { CoreModules } from '../core-modules.ts';
 import type { ContainerCounters } from '../engine.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
-import { type CgroupStats, readCgroupStats } from '../linux/cgroups/cgroup-stats.ts';
+import { type CgroupStats, readCgroupLoad, readCgroupStats } from '../linux/cgroups/cgroup-stats.ts';
 import {
   type InterfaceStats,
   machineCpuNs,
@@ -48,13 +48,10 @@ export function countersOf(
 ): ContainerCounters | undefined {
   const { init } = container.run;
   if (!container.hasProcess || init === undefined) return undefined;
-  const { cpu, memory } = readCgroupStats(cgroupOf(modules, container));
-  const droppable = memory.stats['total_inactive_file'] ?? memory.stats['inactive_file'] ?? 0;
   const connections =
     container.spec.hostConfig.NetworkMode === 'host' ? undefined : readConnections(init.pid);
   return {
-    cpuNs: cpu.totalNs,
-    memoryBytes: Math.max(0, memory.usage - droppable),
+    ...readCgroupLoad(cgroupOf(modules, container)),
     ...(connections && { connections, traffic: trafficOf(Object.values(readInterfaceStats(init.pid))) }),
   };
 }

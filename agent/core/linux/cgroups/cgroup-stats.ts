@@ -34,22 +34,38 @@ export function readCgroupStats(group: Cgroup): CgroupStats {
   return group.layout.version === 2 ? statsV2(group) : statsV1(group);
 }
 
+/** Returns the part of the statistics that is measured for all tasks at intervals. It reads only a few of the files. */
+export function readCgroupLoad(group: Cgroup): { readonly cpuNs: number; readonly memoryBytes: number } {
+  const { usage, stats } = memoryUseOf(group);
+  const droppable = stats['total_inactive_file'] ?? stats['inactive_file'] ?? 0;
+  return { cpuNs: cpuNsOf(group), memoryBytes: Math.max(0, usage - droppable) };
+}
+
+function cpuNsOf(group: Cgroup): number {
+  if (group.layout.version === 1) return Number(group.read('cpuacct', 'cpuacct.usage') ?? 0);
+  return (keyed(group.read('cpu', 'cpu.stat'))['usage_usec'] ?? 0) * 1000;
+}
+
+function memoryUseOf(group: Cgroup): Pick<CgroupStats['memory'], 'usage' | 'stats'> {
+  const usageFile = group.layout.version === 2 ? 'memory.current' : 'memory.usage_in_bytes';
+  return {
+    usage: Number(group.read('memory', usageFile) ?? 0),
+    stats: keyed(group.read('memory', 'memory.stat')),
+  };
+}
+
 function statsV2(group: Cgroup): CgroupStats {
   const cpu = keyed(group.read('cpu', 'cpu.stat'));
   return {
     cpu: {
-      totalNs: (cpu['usage_usec'] ?? 0) * 1000,
+      totalNs: cpuNsOf(group),
       userNs: (cpu['user_usec'] ?? 0) * 1000,
       kernelNs: (cpu['system_usec'] ?? 0) * 1000,
       periods: cpu['nr_periods'] ?? 0,
       throttledPeriods: cpu['nr_throttled'] ?? 0,
       throttledNs: (cpu['throttled_usec'] ?? 0) * 1000,
     },
-    memory: {
-      usage: Number(group.read('memory', 'memory.current') ?? 0),
-      limit: limited(group.read('memory', 'memory.max')),
-      stats: keyed(group.read('memory', 'memory.stat')),
-    },
+    memory: { ...memoryUseOf(group), limit: limited(group.read('memory', 'memory.max')) },
     pids: pidsOf(group),
     blockIo: blockIoV2(group.read('io', 'io.stat') ?? ''),
   };
@@ -60,7 +76,7 @@ function statsV1(group: Cgroup): CgroupStats {
   const percpu = group.read('cpuacct', 'cpuacct.usage_percpu');
   return {
     cpu: {
-      totalNs: Number(group.read('cpuacct', 'cpuacct.usage') ?? 0),
+      totalNs: cpuNsOf(group),
       userNs: Number(group.read('cpuacct', 'cpuacct.usage_user') ?? 0),
       kernelNs: Number(group.read('cpuacct', 'cpuacct.usage_sys') ?? 0),
       ...(percpu === undefined ? {} : { perCpuNs: percpu.split(' ').map(Number) }),
@@ -69,11 +85,10 @@ function statsV1(group: Cgroup): CgroupStats {
       throttledNs: throttling['throttled_time'] ?? 0,
     },
     memory: {
-      usage: Number(group.read('memory', 'memory.usage_in_bytes') ?? 0),
+      ...memoryUseOf(group),
       limit: limited(group.read('memory', 'memory.limit_in_bytes')),
       maxUsage: Number(group.read('memory', 'memory.max_usage_in_bytes') ?? 0),
       failures: Number(group.read('memory', 'memory.failcnt') ?? 0),
-      stats: keyed(group.read('memory', 'memory.stat')),
     },
     pids: pidsOf(group),
     blockIo: blockIoV1(group.read('blkio', 'blkio.throttle.io_service_bytes') ?? ''),
