@@ -55,7 +55,7 @@ function statsOf(values: readonly string[]): InterfaceStats {
  */
 export function readConnections(pid: number): ConnectionCounts | undefined {
   try {
-    const texts = ['snmp', 'netstat'].map((name) => readFileSync(`/proc/${pid}/net/${name}`, 'latin1'));
+    const texts = ['snmp', 'netstat'].map((name) => readFileSync(`/proc/${pid}/net/${name}`, 'utf8'));
     return connectionsIn(texts.join(''));
   } catch {
     return undefined;
@@ -70,10 +70,10 @@ export function readConnections(pid: number): ConnectionCounts | undefined {
  * (ActiveOpens).
  */
 export function connectionsIn(text: string): ConnectionCounts | undefined {
-  const counters = tcpCounters(text);
-  const accepted = counters.get('PassiveOpens');
+  const counter = tcpCounters(text);
+  const accepted = counter('PassiveOpens');
   if (accepted === undefined) return undefined;
-  const of = (name: string): number => counters.get(name) ?? 0;
+  const of = (name: string): number => counter(name) ?? 0;
   const [own, unread] = [of('ActiveOpens'), of('TCPAbortOnClose')];
   const refused = of('OutRsts') - unread - of('TCPAbortOnData') - Math.max(0, own - unread);
   return { accepted, refused: Math.max(0, refused), reset: Math.max(0, unread - own) };
@@ -81,17 +81,16 @@ export function connectionsIn(text: string): ConnectionCounts | undefined {
 
 /** Returns how many TCP connections were begun in a process's network namespace; undefined if the process has ended. */
 export function readAttempts(pid: number): number | undefined {
-  return tcpCounters(maybeReadText(`/proc/${pid}/net/snmp`, 'latin1') ?? '').get('ActiveOpens');
+  return tcpCounters(maybeReadText(`/proc/${pid}/net/snmp`) ?? '')('ActiveOpens');
 }
 
-/** Reads pairs of lines for each protocol: its names, then its values. */
-function tcpCounters(text: string): ReadonlyMap<string, number> {
-  const lines = text.split('\n').filter((line) => /^Tcp(Ext)?:/.test(line));
-  const rows = lines.map((line) => line.split(' ').slice(1));
-  const pairs = rows.flatMap((names, at) =>
-    at % 2 === 0 ? names.map((name, column) => [name, Number(rows[at + 1]?.[column])] as const) : [],
-  );
-  return new Map(pairs);
+/** Returns the reader of a counter by its name. The text has two lines for each protocol: its names, then its values. */
+function tcpCounters(text: string): (name: string) => number | undefined {
+  const rows = text.match(/^Tcp(Ext)?:.*/gm)?.map((line) => line.split(' ')) ?? [];
+  return (name) => {
+    const at = rows.findIndex((row) => row.includes(name));
+    return at === -1 ? undefined : Number(rows[at + 1]?.[rows[at]?.indexOf(name) ?? 0]);
+  };
 }
 
 /** CPU time of the whole machine since boot, idle time included, in nanoseconds. */
