@@ -40,12 +40,15 @@ export class CommandSocket {
     return !this.#socket.destroyed;
   }
 
-  /** Sends a command at once. The worker runs commands in order. Throws UNAVAILABLE if it does not answer. */
+  /** Sends a command without waiting for earlier answers. The worker runs commands in order. Throws UNAVAILABLE if it does not answer. */
   ask(command: string): Promise<string> {
     if (!this.isOpen) return Promise.reject(this.#unanswered());
     const answer = Promise.withResolvers<string>();
     if (this.#waiting.push(answer) === 1) this.#restartTimeout();
+    // Commands that are sent together share a write, so that they wake the worker only once.
+    this.#socket.cork();
     this.#socket.write(`${command}\n`);
+    process.nextTick(() => this.#socket.uncork());
     return answer.promise;
   }
 
