@@ -7,7 +7,7 @@ import { demotedLastManager, type MembershipChanges, membershipChanges } from '.
 import { dueReplacement } from './spares.ts';
 
 export interface RoleKeeperModules extends DutyModules {
-  readonly consensus: Pick<Consensus, 'status' | 'onMembers'>;
+  readonly consensus: Pick<Consensus, 'status' | 'members' | 'onMembers'>;
   readonly membership: Pick<Membership, 'removeMember' | 'transferLeadership'>;
 }
 
@@ -25,12 +25,20 @@ export async function syncRaftMembership(modules: RoleKeeperModules, signal: Abo
   const absences = new UnreachableManagers();
   using stack = new DisposableStack();
   stack.defer(modules.consensus.onMembers(() => wake.up()));
-  const iterate = (): Promise<number> => doDuties(modules, absences).then(() => POLL_EVERY_MS);
+  const iterate = async (): Promise<number | undefined> => {
+    await doDuties(modules, absences);
+    return isOnlyManager(modules) ? undefined : POLL_EVERY_MS;
+  };
   await runDuty(
     { name: 'raft-membership', tables: ['node'], wake, retryMs: RETRY_MS, iterate },
     modules,
     signal,
   );
+}
+
+/** A manager that was promoted but has not joined Raft counts too, because a spare may have to replace it. */
+function isOnlyManager({ consensus, store }: RoleKeeperModules): boolean {
+  return consensus.members().length === 1 && [...store.view().nodes.managers.all()].length === 1;
 }
 
 async function doDuties(modules: RoleKeeperModules, absences: UnreachableManagers): Promise<void> {

@@ -1,9 +1,10 @@
 import test from 'ava';
 import type { MemberStatus } from '#manager/consensus/consensus.ts';
-import { UnreachableManagers } from '#manager/leader/role-keeper.ts';
+import { syncRaftMembership, UnreachableManagers } from '#manager/leader/role-keeper.ts';
 import { membershipChanges } from '#manager/leader/roles.ts';
 import { dueReplacement, type Replacement } from '#manager/leader/spares.ts';
 import type { Change } from '#manager/store/changes.ts';
+import { nullLog } from '#proto/base/log.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { NodeRole, NodeState } from '#proto/types/states.ts';
@@ -11,6 +12,8 @@ import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import fc from '#test/support/fast-check.ts';
 import { openTestStoreWith, type TestStore } from '#test/support/local-log.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 
 const NOW_MS = 10_000_000;
 
@@ -243,4 +246,40 @@ test('spares: when managers fail one at a time, the leader keeps the quorum and 
     { numRuns: 200, seed: 7 },
   );
   t.true(replaced > 50, `${replaced} managers were replaced`);
+});
+
+test('spares: the leader polls the members of Raft only while there is another manager, even one that has not joined', async (t) => {
+  await using at = await openTestStoreWith([node('a', { role: 'manager' })]);
+  const [clock, term, self] = [new VirtualClock(), new AbortController(), member(1, 'a')];
+  await at.store.update({ changes: membershipChanges(at.store.view(), [self], 1).changes });
+  let polls = 0;
+  const status = {
+    self: self.member,
+    members: [self],
+    term: 1,
+    commitIndex: 1,
+    snapshotIndex: 0,
+    appliedIndex: 1,
+  };
+  const consensus = {
+    status: async () => {
+      polls++;
+      return status;
+    },
+    members: () => [self.member],
+    onMembers: () => () => undefined,
+  };
+  const membership = { removeMember: () => t.fail(), transferLeadership: () => t.fail() };
+  const running = syncRaftMembership(
+    { store: at.store, consensus, membership, clock, log: nullLog },
+    term.signal,
+  );
+  await waitFor('the first poll', () => polls === 1);
+  await clock.advance(10_000);
+  t.is(polls, 1);
+  await at.store.update({ changes: [LOST] });
+  await clock.advance(10_000);
+  t.is(polls, 12);
+  term.abort();
+  await running;
 });
