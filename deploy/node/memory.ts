@@ -11,6 +11,7 @@ export function keepMemorySmall(log: Log): Disposable {
   return returnMemoryWhenIdle({
     clock: systemClock,
     cpuMs: cpuMsOfProcess,
+    heldBytes: anonymousBytesOfProcess,
     scheduling: schedulingOfThread,
     giveBack: () => giveBack(log),
     trim: trimAllocatorAsync,
@@ -38,6 +39,8 @@ export interface IdleMemoryModules {
   readonly clock: Pick<Clock, 'timer'>;
   /** Processor time of this process so far. */
   readonly cpuMs: () => number;
+  /** Resident memory of this process, without the pages of files. */
+  readonly heldBytes: () => number;
   readonly scheduling: () => Scheduling;
   /** Called when the process is idle: returns memory to the system. */
   readonly giveBack: () => void;
@@ -48,10 +51,12 @@ export interface IdleMemoryModules {
 const LOOK_MS = 4_000;
 /** An interval with less processor time than this counts as idle. A manager of an idle cluster uses about half as much. */
 const IDLE_CPU_MS_MAX = 200;
-/** So much of an interval is no work, but the daemon's own checks. They leave only young garbage. */
-const CHECKS_CPU_MS = 40;
-/** Processor time after which another collection is worthwhile. */
+/**
+ * Another collection is worthwhile after so much processor time and growth. Time alone says little, because the daemon's own
+ * checks take much of it on a slow machine, and leave hardly any garbage.
+ */
 const WORK_CPU_MS_MIN = 1_000;
+const GROWN_BYTES_MIN = 8 * 1024 * 1024;
 /** Processor time after which the allocator's free pages are returned even without an idle interval. */
 const TRIM_CPU_MS_MIN = 5_000;
 /**
@@ -67,22 +72,26 @@ const WAIT_RATIO_MAX = 3;
 export function returnMemoryWhenIdle({
   clock,
   cpuMs,
+  heldBytes,
   scheduling,
   giveBack,
   trim,
 }: IdleMemoryModules): Disposable {
-  let workMs = Number.POSITIVE_INFINITY;
+  let givenBackMs = Number.NEGATIVE_INFINITY;
+  // The least since then, because V8 returns some pages later, and those of the Raft thread by itself.
+  let leastBytes = Number.NEGATIVE_INFINITY;
   let lastMs = cpuMs();
   let trimmedMs = lastMs;
   let scheduled = scheduling();
   const look = (): void => {
-    const nowMs = cpuMs();
+    const [nowMs, nowBytes] = [cpuMs(), heldBytes()];
     const isIdle = nowMs - lastMs < IDLE_CPU_MS_MAX && !isStarved(scheduled, scheduling());
-    workMs += Math.max(0, nowMs - lastMs - CHECKS_CPU_MS);
-    if (isIdle && workMs >= WORK_CPU_MS_MIN) {
+    leastBytes = Math.min(leastBytes, nowBytes);
+    if (isIdle && nowMs - givenBackMs >= WORK_CPU_MS_MIN && nowBytes - leastBytes >= GROWN_BYTES_MIN) {
       giveBack();
-      workMs = 0;
-      trimmedMs = cpuMs();
+      givenBackMs = cpuMs();
+      trimmedMs = givenBackMs;
+      leastBytes = heldBytes();
     } else if (!isIdle && nowMs - trimmedMs >= TRIM_CPU_MS_MIN) {
       trim();
       trimmedMs = nowMs;
@@ -114,6 +123,10 @@ function collectGarbage(): void {
   const collect = (globalThis as { gc?: (opts: object) => void }).gc;
   if (process.memoryUsage().heapUsed > COLLECTED_BYTES_MAX) return;
   collect?.({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+}
+
+function anonymousBytesOfProcess(): number {
+  return 1024 * Number(/^RssAnon:\s+(\d+)/m.exec(maybeReadText('/proc/self/status') ?? '')?.[1] ?? 0);
 }
 
 /** Returns the processor time of this process so far. */

@@ -1,16 +1,20 @@
 import test from 'ava';
 import { returnMemoryWhenIdle } from '#deploy/node/memory.ts';
 
-/** Simulates a daemon that uses `work` milliseconds of processor time in each interval, and `waits` for a CPU. */
+const MIB = 1024 * 1024;
+
+/** Simulates a daemon that uses `work` milliseconds of processor time in each interval, `waits` for a CPU, and grows. */
 function lookAfter(
   work: readonly number[],
   waits: readonly number[] = [],
+  grownMib = 10,
 ): { givenBackAt: number[]; trimmedAt: number[] } {
   const looks: (() => void)[] = [];
   const givenBackAt: number[] = [];
   const trimmedAt: number[] = [];
   let cpuMs = 0;
   let waitedMs = 0;
+  let heldMib = 100;
   let look = 0;
   returnMemoryWhenIdle({
     clock: {
@@ -20,10 +24,12 @@ function lookAfter(
       },
     },
     cpuMs: () => cpuMs,
+    heldBytes: () => heldMib * MIB,
     scheduling: () => ({ ranNs: cpuMs * 1e6, waitedNs: waitedMs * 1e6 }),
     giveBack: () => {
       givenBackAt.push(look);
       cpuMs += 50;
+      heldMib = 100;
     },
     trim: () => trimmedAt.push(look),
   });
@@ -31,6 +37,7 @@ function lookAfter(
     waitedMs += waits[look] ?? 0;
     look++;
     cpuMs += usedMs;
+    heldMib += grownMib;
     looks.shift()?.();
   }
   return { givenBackAt, trimmedAt };
@@ -50,13 +57,15 @@ test('idle memory: a daemon that waits for a CPU is not idle, however little it 
 
 test('idle memory: small amounts of work add up', (t) => {
   t.deepEqual(lookAfter([0, ...Array.from({ length: 30 }, () => 110)]), {
-    givenBackAt: [1, 16, 31],
+    givenBackAt: [1, 11, 21, 31],
     trimmedAt: [],
   });
 });
 
-test('idle memory: the checks of an idle daemon cause no collection', (t) => {
-  t.deepEqual(lookAfter(Array.from({ length: 1_000 }, () => 30)).givenBackAt, [1]);
+test('idle memory: the checks of an idle daemon cause a collection only when their garbage has added up', (t) => {
+  const checks = Array.from({ length: 300 }, () => 100);
+  t.deepEqual(lookAfter(checks, [], 0).givenBackAt, [1]);
+  t.deepEqual(lookAfter(checks, [], 1 / 16).givenBackAt, [1, 129, 257]);
 });
 
 test('idle memory: a daemon that is never idle returns freed memory periodically', (t) => {
@@ -72,6 +81,7 @@ test('idle memory: nothing is returned while the daemon works, and nothing after
   const returning = returnMemoryWhenIdle({
     clock: { timer: () => () => void cancelled++ },
     cpuMs: () => 0,
+    heldBytes: () => 0,
     scheduling: () => ({ ranNs: 0, waitedNs: 0 }),
     giveBack: () => t.fail(),
     trim: () => t.fail(),
