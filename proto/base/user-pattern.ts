@@ -10,8 +10,8 @@ import { yieldToEventLoop } from './yield-to-event-loop.ts';
  * RE2 takes at most one step for each instruction of a pattern and each character of a text, and a step takes up to 0.1 µs.
  */
 
-/** In instructions. It allows about 150 names as alternatives. */
-const SIZE_MAX = 5_000;
+/** In instructions. It allows 150 ids of 64 characters as alternatives. */
+const SIZE_MAX = 10_000;
 /** A Unicode class, or a range that ends outside ASCII, takes as long to compile as this many instructions. */
 const WIDE_CLASS_SIZE = 100;
 const WIDE_CLASS = /\\[pP]|-(?:\\x\{|\P{ASCII})/gu;

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import test from 'ava';
 import {
   flagFilter,
@@ -77,12 +78,17 @@ test('filters: a hundred names are found among many, while other work goes on', 
   }
 });
 
+test('filters: a hundred ids may be alternatives', async (t) => {
+  const ids = Array.from({ length: 100 }, (_, index) => hash('sha256', String(index)));
+  t.deepEqual(await select([`^(${ids.join('|')})$`], [...ids, 'other']), ids);
+});
+
 test('filters: a regular expression is refused if it is long, or its repetitions or classes make it so', async (t) => {
   const patterns = [
-    'a'.repeat(6_000),
+    'a'.repeat(11_000),
     '.{0,999}'.repeat(500),
     `(${'ab'.repeat(500)}){1000}`,
-    '((a|bc|def){30}){30}',
+    '((a|bc|def|ghijk){30}){30}',
     `(?i)${'[\\pL\\P{Lu}]'.repeat(100)}`,
     `(?i)[${'B-\u{1e942}'.repeat(100)}]`,
   ];

@@ -96,7 +96,7 @@ test('invalid log options are refused by name', (t) => {
     ['journald', { 'cache-max-size': 'big' }, /cache-max-size takes a number/],
     ['json-file', { 'env-regex': '(' }, /invalid value for env-regex/],
     ['json-file', { 'env-regex': '^(?!SECRET)' }, /invalid value for env-regex/],
-    ['json-file', { 'labels-regex': '.{999}'.repeat(9) }, /invalid value for labels-regex.*too large/],
+    ['json-file', { 'labels-regex': '.{999}'.repeat(11) }, /invalid value for labels-regex.*too large/],
     ['syslog', { tag: '{{.ID' }, /template/],
     ['syslog', { 'syslog-address': 'logs:514' }, /invalid syslog-address "logs:514"/],
     ['syslog', { 'syslog-facility': '24' }, /invalid syslog facility/],
