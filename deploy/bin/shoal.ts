@@ -1,12 +1,12 @@
 import { errorMonitor } from 'node:events';
+import { isClosedPipe } from '#proto/base/errors.ts';
 import { loadProgram, neededBy, UnknownCommand } from '../machine/program.ts';
 
 process.stdout.on('error', () => process.exit());
 // This listener stays when `exec` and `run` replace the one above.
-(process.stdout as NodeJS.EventEmitter).once(errorMonitor, ({ code, message }: NodeJS.ErrnoException) => {
-  // A reader such as `head` may close the pipe before the output ends.
-  if (code === 'EPIPE' || code === 'ECONNRESET') return;
-  console.error(`cannot write the output: ${message}`);
+(process.stdout as NodeJS.EventEmitter).once(errorMonitor, (error: NodeJS.ErrnoException) => {
+  if (isClosedPipe(error)) return;
+  console.error(`cannot write the output: ${error.message}`);
   process.once('exit', (status) => {
     process.exitCode = status || 1;
   });

@@ -75,3 +75,8 @@ export function messageOf(error: unknown): string {
     return `${messageOf(error.suppressed)}; the cleanup has failed, too: ${messageOf(error.error)}`;
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Whether a write has failed because the reader has gone, as `head` does. */
+export function isClosedPipe({ code }: { readonly code?: string | undefined }): boolean {
+  return code === 'EPIPE' || code === 'ECONNRESET';
+}

@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { fstatSync } from 'node:fs';
-import { constants } from 'node:os';
 import { Command, type ParseOptionsResult } from 'commander';
 import { ApiError, callApi, type Loose, type ReplyOf } from '#proto/api/client.ts';
 import type { RunJson } from '#proto/api/services.ts';
@@ -13,7 +12,7 @@ import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { parseVariable } from '../option-values.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
-import { exitForUsage, NOT_RUN } from './exit-status.ts';
+import { exitForUsage, NOT_RUN, statusAfterWrite, statusOf } from './exit-status.ts';
 import { OneOffTask } from './one-off-task.ts';
 
 interface RunOpts {
@@ -139,11 +138,10 @@ async function create(client: EngineClient, id: string, body: Loose<RunJson>): P
 /** Resolves with a shell's exit status at the first signal, or when nothing reads the output. A second signal exits at once. */
 function untilInterrupted(): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<number>();
-  const statusOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
   for (const signal of STOP_SIGNALS) process.once(signal, () => resolve(statusOf(signal)));
   // The launcher's listener would exit before the command is stopped.
   for (const stream of [process.stdout, process.stderr])
-    stream.removeAllListeners('error').on('error', () => resolve(statusOf('SIGPIPE')));
+    stream.removeAllListeners('error').on('error', (error) => resolve(statusAfterWrite(error)));
   return promise;
 }
 

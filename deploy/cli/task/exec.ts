@@ -1,4 +1,3 @@
-import { constants } from 'node:os';
 import { Command, Option } from 'commander';
 import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
@@ -6,7 +5,7 @@ import { clientFor, collectValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { errorText } from '../error-text.ts';
 import { parseVariable } from '../option-values.ts';
-import { exitForUsage, NOT_RUN } from '../run/exit-status.ts';
+import { exitForUsage, NOT_RUN, statusAfterWrite, statusOf } from '../run/exit-status.ts';
 import { converse, passSize } from '../run/terminal.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
 import { type ChoiceOpts, chooseTask, indexOption, nodeOption } from './choose.ts';
@@ -35,17 +34,25 @@ The exit status is the command's, or ${NOT_RUN} if that is not known.`;
 export function addExec(service: Command): void {
   const exec = service.command('exec').usage('[options] <service[.slot]> -- <command...>');
   defineExec(exec, (args) => {
-    checkWhole('shoal service exec', args, exec.parent?.args ?? []);
+    checkWhole(args, exec.parent?.args ?? []);
     return args;
+  });
+  // The help would end with 0, as if the command had run.
+  exec.on('beforeHelp', () => {
+    const [, first] = exec.args.filter((word) => !word.startsWith('-'));
+    if (first === undefined) return;
+    console.error(misplacedText(first));
+    process.exit(NOT_RUN);
   });
 }
 
 /** Throws unless the command is the end of the command line. Without `--`, commander takes the `-e` of `grep -e` as its own. */
-function checkWhole(name: string, args: readonly string[], words: readonly string[]): void {
-  if (args.some((arg, at) => arg !== words.at(at - args.length)))
-    throw invalid(
-      `put -- before the command, and shoal's options before that: ${name} SERVICE -- ${args[0]} …`,
-    );
+function checkWhole(args: readonly string[], words: readonly string[]): void {
+  if (args.some((arg, at) => arg !== words.at(at - args.length))) throw invalid(misplacedText(args[0]));
+}
+
+function misplacedText(program = ''): string {
+  return `put -- before the command, and shoal's options before that: shoal service exec SERVICE -- ${program} …`;
 }
 
 /** `shoal exec`. As with Compose, all words after the service belong to the command. */
@@ -138,7 +145,7 @@ async function run(client: EngineClient, taskId: string, Cmd: string[], opts: Ex
 function passSignals(client: EngineClient, id: string): void {
   const send = (signal: NodeJS.Signals): Promise<unknown> =>
     callApi(client, 'POST /shoal/exec/{id}/kill', { id, query: { signal } });
-  const exit = (signal: NodeJS.Signals): never => process.exit(128 + constants.signals[signal]);
+  const exit = (signal: NodeJS.Signals): never => process.exit(statusOf(signal));
   const giveUp = (signal: NodeJS.Signals, reason: string): never => {
     console.error(`${reason}. It may still run`);
     return exit(signal);
@@ -156,12 +163,12 @@ function passSignals(client: EngineClient, id: string): void {
         giveUp(signal, `cannot pass ${signal} to the command: ${errorText(error)}`);
       });
     });
-  const onBrokenPipe = (): void => {
-    const end = (): never => exit('SIGPIPE');
+  const onFailedWrite = (error: Error): void => {
+    const end = (): never => process.exit(statusAfterWrite(error));
     send('SIGPIPE').then(end, end);
   };
   process.stdout
     .removeAllListeners('error')
     .on('error', () => undefined)
-    .once('error', onBrokenPipe);
+    .once('error', onFailedWrite);
 }

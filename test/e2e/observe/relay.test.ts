@@ -130,6 +130,8 @@ async function streams({ t, cluster, start }: Lab): Promise<void> {
 
   const unread = start(`sh -c 'yes | shoal service exec shop_web -- head -n 1'`);
   t.deepEqual([await unread.status(), unread.output], [0, 'y\n']);
+  for (const failing of ['-- echo lost >/dev/full', 'echo unrun --help'])
+    t.is(await start(`sh -c 'shoal service exec shop_web ${failing} </dev/null'`).status(), 125);
 
   const client = clientOf(cluster.node('m1'));
   const attach = (query: Record<string, string>) =>
