@@ -1,5 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http2';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { decodeFileName } from '#proto/image/tar-entry.ts';
 import { countStreamed } from '../../core/linux/memory.ts';
 import { FETCH_FILES } from '../session/session-methods.ts';
@@ -36,6 +37,9 @@ export interface FileTarget extends AsyncDisposable {
   finish(): Promise<void>;
 }
 
+/** Targets write small files synchronously, and thousands of packets may have arrived already. */
+const TURN_PACKETS = 128;
+
 /** Gives the files that the client has for this query to `target`, and returns the number of bytes received. */
 export async function receiveFiles(
   session: ClientSession,
@@ -45,7 +49,7 @@ export async function receiveFiles(
 ): Promise<number> {
   const exchange = session.open(FETCH_FILES, { signal, metadata: metadataOf(query) });
   await using files = target;
-  let [listed, bytes, isListComplete, isDone] = [0, 0, false, false];
+  let [handled, listed, bytes, isListComplete, isDone] = [0, 0, 0, false, false];
   for await (const packets of exchange.batches) {
     for (const { type, stat, id, data } of packets) {
       if (type === PACKET.error) throw refused(Buffer.from(data).toString());
@@ -61,6 +65,7 @@ export async function receiveFiles(
       // As in Docker, the file list counts towards the transferred bytes.
       bytes += data.length + (stat ? stat.path.length : 0);
       countStreamed(data.length);
+      if (++handled % TURN_PACKETS === 0) await yieldToEventLoop();
     }
     progress(bytes);
     if (!isListComplete || files.isIncomplete || isDone) continue;

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
   closeSync,
@@ -11,14 +12,17 @@ import {
   openSync,
   readdirSync,
   readlinkSync,
+  renameSync,
   rmSync,
   type Stats,
   symlinkSync,
+  unlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { invalid } from '#proto/base/errors.ts';
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { DiskReserve, writeFailure } from '../../core/image/disk.ts';
 import { mknod } from '../../core/linux/sys.ts';
@@ -33,6 +37,8 @@ const OPEN_FILES_MAX = 64;
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
 /** A file up to this size is written at once when it is complete. Clients send parts of 32 KiB. */
 const SMALL_BYTES_MAX = 32 * 1024;
+/** Entries whose synchronous calls take a few milliseconds. */
+const TURN_ENTRIES = 256;
 const NEW_FILE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
 const SPECIAL_TYPES = { fifo: constants.S_IFIFO, char: constants.S_IFCHR, block: constants.S_IFBLK } as const;
 /** Times of modification are stored in microseconds. */
@@ -68,12 +74,17 @@ export class TreeUpdate implements FileTarget {
     const kind = kindOf(mode);
     this.#entries.set(path, { kind, stat });
     const full = this.#onDisk(path);
-    const before = lstatSync(full, { throwIfNoEntry: false });
+    let before = lstatSync(full, { throwIfNoEntry: false });
+    if (before?.isDirectory() && kind !== 'directory') {
+      // A large directory takes long to delete. Under a name that is not listed, `finish` does that asynchronously.
+      renameSync(full, this.#onDisk(randomUUID()));
+      before = undefined;
+    }
     if (kind === 'directory') makeFolder(full, before);
     else if (kind === 'symlink') makeSymlink(full, before, stat);
     else if (kind !== 'file') makeSpecial(full, kind, stat);
     else if (linkname === '' && !isSame(before, stat)) {
-      if (before) rmSync(full, { recursive: true, force: true });
+      if (before) unlinkSync(full);
       this.#files.set(number, new IncomingFile(full, stat));
       return true;
     }
@@ -109,13 +120,17 @@ export class TreeUpdate implements FileTarget {
 
   /** Makes hard links, removes files that the client did not list and sets the attributes of folders. */
   async finish(): Promise<void> {
-    const folders = [...this.#entries].filter(([, { kind }]) => kind === 'directory');
-    for (const folder of ['', ...folders.map(([path]) => path)]) await this.#removeOthers(folder);
-    for (const [path, { kind, stat }] of this.#entries)
-      if (kind === 'file' && stat.linkname !== '') this.#link(path, stat.linkname);
-    for (const [path, { stat }] of folders.reverse()) {
-      chmodSync(this.#onDisk(path), permissionsOf(stat.mode));
-      utimesSync(this.#onDisk(path), stat.modTime / 1e9, stat.modTime / 1e9);
+    const folders: ListedFile[] = [];
+    await this.#removeOthers('');
+    for await (const { kind, stat } of inTurns(this.#entries.values())) {
+      if (kind === 'file' && stat.linkname !== '') this.#link(stat.path, stat.linkname);
+      if (kind !== 'directory') continue;
+      folders.push(stat);
+      await this.#removeOthers(stat.path);
+    }
+    for await (const stat of inTurns(folders.reverse())) {
+      chmodSync(this.#onDisk(stat.path), permissionsOf(stat.mode));
+      utimesSync(this.#onDisk(stat.path), stat.modTime / 1e9, stat.modTime / 1e9);
     }
   }
 
@@ -132,13 +147,21 @@ export class TreeUpdate implements FileTarget {
       throw invalid(
         `the build client sent ${decodeFileName(path)} as a link to ${decodeFileName(target)}, which is not a file it sent`,
       );
-    rmSync(this.#onDisk(path), { recursive: true, force: true });
+    rmSync(this.#onDisk(path), { force: true });
     linkSync(this.#onDisk(target), this.#onDisk(path));
   }
 
   /** Closes incomplete files. Their modification time differs from the client's, so the next build requests them again. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const file of this.#files.values()) await file.abandon();
+  }
+}
+
+async function* inTurns<Item>(items: Iterable<Item>): AsyncGenerator<Item> {
+  let count = 0;
+  for (const item of items) {
+    yield item;
+    if (++count % TURN_ENTRIES === 0) await yieldToEventLoop();
   }
 }
 
@@ -218,13 +241,13 @@ function makeFolder(path: Buffer, before: Stats | undefined): void {
 function makeSymlink(path: Buffer, before: Stats | undefined, { linkname, modTime }: ListedFile): void {
   const isKept = before?.isSymbolicLink() === true && readlinkSync(path, 'latin1') === linkname;
   if (isKept && hasTime(before, modTime)) return;
-  if (before && !isKept) rmSync(path, { recursive: true, force: true });
+  if (before && !isKept) unlinkSync(path);
   if (!isKept) symlinkSync(pathOf(linkname), path);
   lutimesSync(path, modTime / 1e9, modTime / 1e9);
 }
 
 function makeSpecial(path: Buffer, kind: keyof typeof SPECIAL_TYPES, stat: ListedFile): void {
-  rmSync(path, { recursive: true, force: true });
+  rmSync(path, { force: true });
   mknod(path, SPECIAL_TYPES[kind], stat.devmajor, stat.devminor);
   chmodSync(path, permissionsOf(stat.mode));
   lutimesSync(path, stat.modTime / 1e9, stat.modTime / 1e9);

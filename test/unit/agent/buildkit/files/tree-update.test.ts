@@ -64,6 +64,22 @@ test('second build: a file with a time in whole seconds is sent again, as its co
   t.is(readFileSync(join(folder, 'version'), 'utf8'), '1.1');
 });
 
+test('second build: a file or link takes the place of a directory, and nothing of that stays', async (t) => {
+  const folder = folderFor(t);
+  const directories = ['file', 'link'].flatMap((path): [Stat, string][] => [
+    [fileOf(path, '', { mode: goMode('directory', 0o755) }), ''],
+    [fileOf(`${path}/inner`, 'old'), 'old'],
+  ]);
+  await receive(folder, directories);
+  const link = fileOf('link', '', { mode: goMode('symlink', 0o777), linkname: 'file' });
+  await receive(folder, [
+    [fileOf('file', 'new'), 'new'],
+    [link, ''],
+  ]);
+  t.deepEqual(readdirSync(folder).sort(), ['file', 'link']);
+  t.is(readFileSync(join(folder, 'link'), 'utf8'), 'new');
+});
+
 test('broken transfer: incomplete files are sent again', async (t) => {
   const folder = folderFor(t);
   const files: [Stat, string][] = [
