@@ -7,6 +7,7 @@ import { callApi } from '#proto/api/client.ts';
 import { humanSize } from '#proto/base/bytes.ts';
 import { elapsed } from '#proto/base/duration.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
+import { piecesOf } from '#proto/base/pieces.ts';
 import type { EntryType } from '#proto/image/tar-entry.ts';
 import { decodeFileName, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
@@ -64,7 +65,9 @@ async function send(
   onRead: (bytes: number) => void,
   signal: AbortSignal,
 ): Promise<string> {
-  const data = Readable.from(archiveOf(entries, onRead, manifest)).compose(createGzip(GZIP));
+  // Each chunk is a hand-over to another thread, and an archive has three for each file.
+  const pieces = piecesOf(archiveOf(entries, onRead, manifest), () => Buffer.allocUnsafe(GZIP.chunkSize));
+  const data = Readable.from(pieces, { highWaterMark: 2 }).compose(createGzip(GZIP));
   // The request would report a failure of its body only as a lost connection.
   let unread: unknown;
   data.on('error', (error: NodeJS.ErrnoException) => {
