@@ -99,7 +99,7 @@ export class ChainLog {
     if (missing !== undefined) await this.#break(`segment ${missing} of its log is missing, or cut off`);
     else if (endsBefore(segments, completed))
       await this.#break(
-        `its log lacks segment ${completed}, which it has confirmed: the disk has gone back in time`,
+        `its log lacks segment ${completed}, which it has confirmed, as after a return from a snapshot`,
       );
     else if (first && last) await this.#store({ range: { first, last } });
     return segments;
