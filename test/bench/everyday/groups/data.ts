@@ -73,7 +73,7 @@ export const FILES: Group = {
   rows: [
     ...COPIES,
     task('diff', 'docker diff $TASK', 'names "^A /tree/.*dat$" $N'),
-    worker('ps-size', 'docker ps -s --format {{.Size}}', 'has "^[1-9].*[kMG]B .virtual"', CONSTANT),
+    worker('ps-size', 'docker ps -s --format {{.Size}}', 'has "^[1-9].*[kMG]B .virtual"'),
   ],
 };
 
