@@ -2,8 +2,9 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { lstat, mkdtemp, rm, statfs } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { pipeline } from 'node:stream/promises';
+import { finished, pipeline } from 'node:stream/promises';
 import { requestOf } from '#proto/api/client.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { printable } from '../printable.ts';
@@ -50,28 +51,45 @@ async function unpack({ client, id }: Archive, path: string, source: string, tar
   const staging = await mkdtemp(join(isFolder ? target : dirname(target), '.shoal-cp-'));
   try {
     const response = await client.open(...requestOf('GET /containers/{id}/archive', { id, query: { path } }));
-    const tar = spawn('tar', [
-      '--extract',
-      '--file=-',
-      '--no-same-owner',
-      '--no-same-permissions',
-      '--directory',
-      staging,
-    ]);
-    const [copied, unpacked] = await Promise.allSettled([pipeline(response, tar.stdin), success(tar)]);
-    if (copied.status === 'rejected' && (copied.reason as NodeJS.ErrnoException).code === 'ECONNRESET')
+    if (!(await extract(response, staging)))
       // A second request tells which node is lost.
       throw await client.open(...requestOf('GET /containers/{id}/archive', { id, query: { path } })).then(
         () => new ShoalError('UNAVAILABLE', `the connection was lost while ${path} was copied: try again`),
         (error: unknown) => error,
       );
-    if (unpacked.status === 'rejected') throw await explained(unpacked.reason, dirname(staging));
     const copy = join(staging, basename(path));
     if (namesFolder(source) && !(await lstat(copy)).isDirectory()) throw noFolder(source);
     await moveOrMerge(copy, place);
   } finally {
     await rm(staging, { recursive: true, force: true });
   }
+}
+
+/** Returns whether the whole response has arrived. tar accepts an archive that is cut between two files. */
+async function extract(response: Readable, folder: string): Promise<boolean> {
+  const tar = spawn('tar', [
+    '--extract',
+    '--file=-',
+    '--no-same-owner',
+    '--no-same-permissions',
+    '--directory',
+    folder,
+  ]);
+  const isWhole = finished(response).then(
+    () => true,
+    () => false,
+  );
+  response.once('close', () => tar.stdin.end()).pipe(tar.stdin.on('error', () => undefined));
+  try {
+    await success(tar);
+  } catch (error) {
+    if (response.errored) return false;
+    response.destroy();
+    throw await explained(error as Error, dirname(folder));
+  }
+  // tar ends at the archive's end mark, which may be before the end of the response.
+  response.unpipe().resume();
+  return await isWhole;
 }
 
 /** On a full disk, tar may only say how many bytes it wrote. */

@@ -176,7 +176,8 @@ async function copyFiles(from: string, to: string): Promise<void> {
 /** Unpacks a tar archive, keeping owners, modes, times, links and extended attributes. */
 export async function unpack(archive: Readable, to: string): Promise<void> {
   const options = ['--numeric-owner', '--same-permissions', '--xattrs', '--xattrs-include=*'];
-  const child = execFile('tar', ['--extract', ...options, '--directory', to]);
+  // Without --ignore-zeros, tar ends at the archive's end mark, and the stream would fail at its last bytes.
+  const child = execFile('tar', ['--extract', '--ignore-zeros', ...options, '--directory', to]);
   const ended = once(child, 'close');
   let message = '';
   child.stderr?.on('data', (text: string) => {
