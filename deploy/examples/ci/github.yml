@@ -21,7 +21,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Test
         if: github.event.action != 'closed'
         run: make test
@@ -41,8 +41,8 @@ jobs:
       # Empty for a push. A branch can have any name, so it reaches the shell only as a variable.
       BRANCH: ${{ github.head_ref }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - name: Install
