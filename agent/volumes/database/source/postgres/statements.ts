@@ -30,7 +30,7 @@ const ROLE_STATE = `(SELECT md5(concat(rolpassword, rolcanlogin, rolreplication,
 const IS_IN_THE_WAY = `EXISTS (SELECT FROM pg_locks WHERE classid = 'pg_database'::regclass
   AND objid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND mode IN ('ShareLock', 'AccessExclusiveLock'))`;
 
-/** A follower whose disk has gone back in time takes its slot back, possibly to a segment that is deleted. `wal_status` does not show that. */
+/** A follower whose disk has gone back in time may take its slot back to a segment that is deleted. `wal_status` does not show that. */
 const HAS_SEGMENT = `CASE WHEN NOT active AND restart_lsn < ${END}
   THEN (pg_stat_file('pg_wal/' || pg_walfile_name(restart_lsn + 1), true)).size IS NOT NULL ELSE true END`;
 
