@@ -8,7 +8,7 @@ import { GroupCommit } from './group-commit.ts';
 import { tryLockFile } from './linux/files/lock.ts';
 import { databasePath, openDatabase, type StateFileOpts, SyncSerial } from './state-file.ts';
 
-/** JSON rows by id. Each write is on disk when its call returns. */
+/** JSON rows by id. Each write is on disk when its call returns; that of a task only after `committed`. */
 export interface JsonTable<T> {
   put(id: string, value: T): void;
   get(id: string): T | undefined;
@@ -22,7 +22,7 @@ export interface EngineStateModules {
 }
 
 /**
- * The engine's persistent state in one SQLite file, with small synchronous calls. A write about a container
+ * The engine's persistent state in one SQLite file, with small synchronous calls. A write about a container or task
  * survives a crash of the daemon as soon as its call returns, and a crash of the machine once `committed` has
  * resolved. Containers that start at the same moment share one disk sync.
  */
@@ -56,7 +56,7 @@ export class EngineState implements Disposable {
     this.networks = this.#table('networks');
     this.volumes = this.#table('volumes');
     this.pluginVolumes = this.#table('plugin_volumes');
-    this.tasks = this.#table('tasks');
+    this.tasks = this.#table('tasks', () => this.#commits.markWritten());
     this.facts = this.#table('facts');
     this.#putContainer = this.#database.prepare('INSERT OR REPLACE INTO containers VALUES (?, ?, ?)');
     this.#putRun = this.#database.prepare('UPDATE containers SET run = ? WHERE id = ?');
@@ -113,7 +113,10 @@ export class EngineState implements Disposable {
       }
   }
 
-  #table(name: 'networks' | 'volumes' | 'plugin_volumes' | 'tasks' | 'facts'): JsonTable<unknown> {
+  #table(
+    name: 'networks' | 'volumes' | 'plugin_volumes' | 'tasks' | 'facts',
+    afterWrite = (): void => this.#commits.commitSync(),
+  ): JsonTable<unknown> {
     const put = this.#database.prepare(`INSERT OR REPLACE INTO ${name} VALUES (?, ?)`);
     const get = this.#database.prepare(`SELECT json FROM ${name} WHERE id = ?`);
     const all = this.#database.prepare(`SELECT json FROM ${name}`);
@@ -121,13 +124,13 @@ export class EngineState implements Disposable {
     return {
       put: (id, value) => {
         this.#write(put, id, JSON.stringify(value));
-        this.#commits.commitSync();
+        afterWrite();
       },
       get: (id) => parsedRow(get.get(id)),
       all: () => all.all().map(parsedRow),
       delete: (id) => {
         this.#write(remove, id);
-        this.#commits.commitSync();
+        afterWrite();
       },
     };
   }

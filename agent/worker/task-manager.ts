@@ -2,6 +2,7 @@ import { type Clock, monotonicOriginMs } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
+import { onceAborted } from '#proto/base/wake.ts';
 import type { AssignedTask } from '#proto/types/assignments.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { isTerminal, TaskFaultError, TaskState } from '#proto/types/states.ts';
@@ -30,8 +31,10 @@ export interface TaskManagerModules {
   readonly clock: Clock;
   readonly log: Log;
   readonly controller: TaskController;
-  /** Stores and reports a new status. It is on disk when the call returns. */
+  /** Stores and reports a new status. */
   readonly saved: (status: TaskStatus) => void;
+  /** Resolves when the task and its last status are on disk, or the disk has refused them. */
+  readonly committed: () => Promise<void>;
 }
 
 /**
@@ -118,7 +121,10 @@ export class TaskManager implements AsyncDisposable {
   }
 
   async #run(): Promise<void> {
-    while (!this.#closing.signal.aborted) {
+    for (;;) {
+      // After a loss of power, the record must show every transition that may have begun.
+      await this.#modules.committed();
+      if (this.#closing.signal.aborted) return;
       const transition = this.#next();
       if (transition.kind === 'mark')
         this.#move(statusInState(this.#status, transition.to, this.#modules.clock.wallMs()));
@@ -319,15 +325,4 @@ export class TaskManager implements AsyncDisposable {
     if (startedAtMs === undefined || Math.abs(stepMs) < LIMITS.clockStepMsMin) return status;
     return { ...status, startedAtMs: Math.max(0, startedAtMs + stepMs) };
   }
-}
-
-/** Resolves when the signal aborts. Aborting `release` removes the listener; the promise then stays pending. */
-function onceAborted(signal: AbortSignal, release?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    signal.addEventListener('abort', () => resolve(), {
-      once: true,
-      ...(release ? { signal: release } : {}),
-    });
-  });
 }

@@ -20,11 +20,13 @@ export interface TaskRecord {
   readonly version?: number;
 }
 
-/** Persistent storage of task records. Each call has written to disk when it returns. */
+/** Persistent storage of task records. A write survives a crash of the daemon when its call returns. */
 export interface TaskRecords {
   all(): TaskRecord[];
   put(record: TaskRecord): void;
   delete(taskId: TaskId): void;
+  /** Resolves when all earlier writes are on disk. Tasks that change at the same moment share one sync. */
+  committed(): Promise<void>;
 }
 
 export interface WorkerModules {
@@ -43,6 +45,10 @@ export interface WorkerModules {
 
 interface Entry {
   record: TaskRecord;
+  /** The status that the managers may know. It follows that of the record when the record is on disk. */
+  reported: TaskStatus | undefined;
+  /** Resolves when the last write of the record has ended. */
+  committed: Promise<void>;
   readonly manager: TaskManager;
 }
 
@@ -102,9 +108,8 @@ export class Worker implements AsyncDisposable {
 
   /** The managers discard the passed traffic checks of a node that goes down, and tasks report only changes. */
   #repeatTrafficResults({ endpoints }: NodeAssignments): void {
-    for (const [taskId, { record }] of this.#entries)
-      if (record.status.passesTraffic && endpoints.get(taskId)?.isShut)
-        this.#modules.report(taskId, record.status);
+    for (const [taskId, { reported }] of this.#entries)
+      if (reported?.passesTraffic && endpoints.get(taskId)?.isShut) this.#modules.report(taskId, reported);
   }
 
   /** After the first assignments, removes containers of unknown tasks, left by a crash or a lost database. */
@@ -129,7 +134,7 @@ export class Worker implements AsyncDisposable {
 
   /** Returns the status of every task. Sent again to a manager that may have missed some. */
   statuses(): [TaskId, TaskStatus][] {
-    return [...this.#entries].map(([taskId, { record }]) => [taskId, record.status]);
+    return [...this.#entries].flatMap(([taskId, { reported }]) => (reported ? [[taskId, reported]] : []));
   }
 
   /** Stops all task managers; containers keep running. */
@@ -179,30 +184,50 @@ export class Worker implements AsyncDisposable {
     const { executor, gate, clock, log } = this.#modules;
     const unguarded = executor.controller(record.context);
     const controller: TaskController = gate?.guard(record.context, unguarded) ?? unguarded;
-    const saved = (status: TaskStatus): void => {
-      this.#save(entry, { ...entry.record, status });
-      this.#modules.report(record.task.id, status);
-    };
-    const manager = new TaskManager(record.task, record.status, { clock, log, controller, saved });
-    const entry: Entry = { record, manager };
+    const manager = new TaskManager(record.task, record.status, {
+      ...{ clock, log, controller },
+      saved: (status) => this.#save(entry, { ...entry.record, status }),
+      committed: () => entry.committed,
+    });
+    const entry: Entry = { record, manager, reported: undefined, committed: Promise.resolve() };
     this.#entries.set(record.task.id, entry);
-    this.#modules.report(record.task.id, record.status);
+    this.#commit(entry);
     return entry;
   }
 
   /** Stores a task's record. If the write fails, the task continues from memory: it must still stop and report states. */
   #save(entry: Entry, record: TaskRecord): void {
-    const { records, log, clock } = this.#modules;
     entry.record = record;
     try {
-      records.put(storable(record));
+      this.#modules.records.put(storable(record));
       this.#unsaved.delete(entry);
-    } catch (err) {
-      if (!this.#unsaved.has(entry)) log.warn('cannot store a task, retrying', { task: record.task.id, err });
-      this.#unsaved.add(entry);
-      if (!this.#stopping.signal.aborted)
-        this.#cancelSave ??= clock.timer(SAVE_RETRY_MS, () => this.#saveAgain());
+    } catch (error) {
+      this.#saveLater(entry, error);
     }
+    this.#commit(entry);
+  }
+
+  /** Reports a new status when it is on disk, so that a loss of power does not take back what the managers know. */
+  #commit(entry: Entry): void {
+    const { task, status } = entry.record;
+    entry.committed = this.#modules.records
+      .committed()
+      .catch((error: unknown) => this.#saveLater(entry, error))
+      .then(() => {
+        if (entry.reported === status) return;
+        entry.reported = status;
+        this.#modules.report(task.id, status);
+      });
+  }
+
+  #saveLater(entry: Entry, err: unknown): void {
+    const { log, clock } = this.#modules;
+    const taskId = entry.record.task.id;
+    if (this.#entries.get(taskId) !== entry) return;
+    if (!this.#unsaved.has(entry)) log.warn('cannot store a task, retrying', { task: taskId, err });
+    this.#unsaved.add(entry);
+    if (!this.#stopping.signal.aborted)
+      this.#cancelSave ??= clock.timer(SAVE_RETRY_MS, () => this.#saveAgain());
   }
 
   #saveAgain(): void {
@@ -225,7 +250,8 @@ export class Worker implements AsyncDisposable {
     while (!this.#stopping.signal.aborted) {
       try {
         await manager.remove(this.#stopping.signal);
-        return records.delete(taskId);
+        records.delete(taskId);
+        return await records.committed();
       } catch (error) {
         if (this.#stopping.signal.aborted) return;
         log.warn('cannot remove task, retrying', { task: taskId, err: error });

@@ -67,3 +67,14 @@ export function unlessLate<T>(
   const cancel = clock.timer(msMax, () => late.resolve(LATE));
   return Promise.race([work, late.promise]).finally(cancel);
 }
+
+/** Resolves when the signal aborts. Aborting `release` removes the listener; the promise then stays pending. */
+export function onceAborted(signal: AbortSignal, release?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) return resolve();
+    signal.addEventListener('abort', () => resolve(), {
+      once: true,
+      ...(release ? { signal: release } : {}),
+    });
+  });
+}

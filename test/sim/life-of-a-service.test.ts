@@ -123,7 +123,12 @@ function openWorker(report: TestAgent['session']['report']): Worker {
   } as unknown as ContainerExecutorModules);
   const controller: ContainerExecutor['controller'] = (context) =>
     watched('controller', executor.controller(context), ['prepare', 'start', 'wait']);
-  const records = { all: () => [], put: () => undefined, delete: () => undefined };
+  const records = {
+    all: () => [],
+    put: () => undefined,
+    delete: () => undefined,
+    committed: async () => undefined,
+  };
   return new Worker({
     ...shared,
     hostname: 'agent',

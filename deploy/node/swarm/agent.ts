@@ -411,11 +411,13 @@ function refusalOf({ dataRoot, conditions }: Machine): string | undefined {
 }
 
 function recordsIn({ engine }: Pick<Machine, 'engine'>): TaskRecords {
-  const { tasks } = engine.modules.state;
+  const { state } = engine.modules;
+  const { tasks } = state;
   return {
     all: () => tasks.all() as TaskRecord[],
     put: (record) => tasks.put(record.task.id, record),
     delete: (taskId) => tasks.delete(taskId),
+    committed: () => state.committed(),
   };
 }
 

@@ -55,6 +55,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
       all: () => [...records.values()],
       put: (record) => void (owner.gone || records.set(record.task.id, record)),
       delete: (taskId) => void (owner.gone || records.delete(taskId)),
+      committed: async () => undefined,
     },
     refusal: () => conditions.list().find(isBarring)?.message,
     report: (taskId, status) => session?.report(taskId, status),

@@ -116,6 +116,7 @@ test('a running task reports its first route, and why that cannot reach it, and 
     log: nullLog,
     controller,
     saved: (one: TaskStatus) => void saved.push(one),
+    committed: async () => undefined,
   };
   const manager = new TaskManager(task, running, modules);
   manager.start();

@@ -141,6 +141,7 @@ export class NodeLab implements AsyncDisposable {
       all: () => [...this.#records.values()],
       put: (record: TaskRecord) => void this.#records.set(record.task.id, record),
       delete: (taskId: TaskId) => void this.#records.delete(taskId),
+      committed: async () => undefined,
     };
     const worker = new Worker({
       clock,

@@ -15,6 +15,7 @@ const ASSIGNED = {
   networks: [],
   desired: TaskState.Running,
 } as unknown as AssignedTask;
+const committed = async (): Promise<void> => undefined;
 
 /** Runs a task whose preparation fails `failures` times. Returns its last status, the attempts and earlier errors. */
 async function prepared(failures: number): Promise<{ status: TaskStatus; tries: number; shown: string[] }> {
@@ -36,7 +37,7 @@ async function prepared(failures: number): Promise<{ status: TaskStatus; tries: 
   };
   const clock = Object.assign(new VirtualClock(), { sleep: () => Promise.resolve() });
   const status = { state: TaskState.Assigned, atMs: 0 } as TaskStatus;
-  const manager = new TaskManager(ASSIGNED, status, { clock, log: nullLog, controller, saved });
+  const manager = new TaskManager(ASSIGNED, status, { clock, log: nullLog, controller, saved, committed });
   manager.start();
   return { status: await settled.promise, tries, shown };
 }
@@ -67,7 +68,7 @@ test('task manager: a step of the clock does not change how long a task ran', as
     startedAtMs: clock.wallMs(),
     message: '',
   };
-  new TaskManager(ASSIGNED, running, { clock, log: nullLog, controller, saved }).start();
+  new TaskManager(ASSIGNED, running, { clock, log: nullLog, controller, saved, committed }).start();
   await clock.advance(3_000);
   const laterMs = clock.wallMs() + 7_200_000;
   clock.wallMs = () => laterMs;
@@ -89,6 +90,6 @@ for (const [error, state] of [
     const { promise, resolve: saved } = Promise.withResolvers<TaskStatus>();
     const clock = new VirtualClock();
     const starting = { state: TaskState.Starting, atMs: 0, message: '' };
-    new TaskManager(ASSIGNED, starting, { clock, log: nullLog, controller, saved }).start();
+    new TaskManager(ASSIGNED, starting, { clock, log: nullLog, controller, saved, committed }).start();
     t.like(await promise, { state, error, startedAtMs: clock.wallMs() });
   });

@@ -13,6 +13,7 @@ import { VirtualClock } from '#test/support/virtual-clock.ts';
 function open(records = new Map<TaskId, TaskRecord>(), clock = new VirtualClock(), refusal?: string) {
   const executor = new MockExecutor(DESCRIPTION, { clock });
   const reported: [string, number][] = [];
+  const disk = { sync: async (): Promise<void> => undefined };
   const worker = new Worker({
     clock,
     log: nullLog,
@@ -23,6 +24,7 @@ function open(records = new Map<TaskId, TaskRecord>(), clock = new VirtualClock(
       all: () => [...records.values()],
       put: (record) => void records.set(record.task.id, record),
       delete: (taskId) => void records.delete(taskId),
+      committed: () => disk.sync(),
     },
     report: (taskId, status) => void reported.push([taskId, status.state]),
   });
@@ -31,6 +33,7 @@ function open(records = new Map<TaskId, TaskRecord>(), clock = new VirtualClock(
     executor,
     clock,
     records,
+    disk,
     reported,
     last: (id: string) => records.get(id as TaskId)?.status,
   };
@@ -262,6 +265,40 @@ test('worker: on a full disk, rejects new tasks, and stops running ones, which i
   t.deepEqual(Object.fromEntries(reported), { a: Shutdown, b: Rejected });
   t.is(new Map(worker.statuses()).get('b' as TaskId)?.error, 'disk is full');
   records.isFull = false;
+  await clock.advance(5_000);
+  t.is(last('a')?.state, Shutdown);
+  await worker[Symbol.asyncDispose]();
+});
+
+test('worker: neither reports a state nor acts on it before it is on disk', async (t) => {
+  const { worker, clock, disk, reported, last } = open();
+  disk.sync = () => clock.sleep(10);
+  worker.assign(nodeAssignments([assignedTask('a')]));
+  const { Assigned, Preparing, Starting } = TaskState;
+  const seen = [];
+  for (const ms of [9, 10, 10, 10, 10]) {
+    await clock.advance(ms);
+    seen.push([last('a')?.state, reported.at(-1)?.[1], worker.statuses()[0]?.[1].state]);
+  }
+  t.deepEqual(seen, [
+    [Assigned, undefined, undefined],
+    [Preparing, Assigned, Assigned],
+    [Starting, Preparing, Preparing],
+    [Running, Starting, Starting],
+    [Running, Running, Running],
+  ]);
+  await worker[Symbol.asyncDispose]();
+});
+
+test('worker: after a failed sync, a task still stops and reports it, and is written again', async (t) => {
+  const { worker, clock, disk, records, reported, last } = open();
+  worker.assign(nodeAssignments([assignedTask('a')]));
+  await clock.advance(1);
+  disk.sync = () => Promise.reject(new Error('EIO'));
+  worker.assign(nodeAssignments([assignedTask('a', { desired: Shutdown, released: true })]));
+  await clock.advance(1_000);
+  t.deepEqual(reported.at(-1), ['a', Shutdown]);
+  records.clear();
   await clock.advance(5_000);
   t.is(last('a')?.state, Shutdown);
   await worker[Symbol.asyncDispose]();
