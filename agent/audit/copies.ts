@@ -9,10 +9,10 @@ import { Mutex } from '#proto/base/mutex.ts';
 import type { AuditCopies, AuditOrigin, AuditPiece, AuditPosition } from '#proto/http/audit.ts';
 import { type AuditQuery, type AuditRecord, newestRecords } from '#proto/types/access/audit.ts';
 import { replaceFile } from '../core/linux/files/durable.ts';
+import { ignoreMissing } from '../core/linux/files/maybe-read.ts';
 import { removeTree } from '../core/linux/files/remove-tree.ts';
 import { search } from './search.ts';
 import type { Series } from './series.ts';
-import { unlessMissing } from './series.ts';
 
 /** The copy of a former manager goes this long after its last record. */
 const KEPT_MS = 400 * 86_400_000;
@@ -109,7 +109,7 @@ export class Copies implements AuditCopies {
   /** Returns the nodes of the copies, and deletes those that are too old. */
   async #origins(): Promise<Map<string, AuditOrigin>> {
     const origins = new Map<string, AuditOrigin>();
-    for (const origin of (await readdir(this.#folder).catch(unlessMissing)) ?? []) {
+    for (const origin of (await readdir(this.#folder).catch(ignoreMissing)) ?? []) {
       const node = await descriptionIn(join(this.#folder, origin));
       if (node === undefined) continue;
       if (this.#modules.clock.wallMs() - node.copiedAtMs <= KEPT_MS) origins.set(origin, node);
@@ -129,7 +129,7 @@ export class Copies implements AuditCopies {
 
 async function readOrigin(folder: string): Promise<string> {
   const path = join(folder, 'origin');
-  const stored = await readFile(path, 'utf8').catch(unlessMissing);
+  const stored = await readFile(path, 'utf8').catch(ignoreMissing);
   if (stored !== undefined && ORIGIN.test(stored)) return stored;
   const origin = randomUUID();
   await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -138,6 +138,6 @@ async function readOrigin(folder: string): Promise<string> {
 }
 
 async function descriptionIn(folder: string): Promise<AuditOrigin | undefined> {
-  const json = maybeParseJson((await readFile(join(folder, DESCRIPTION), 'utf8').catch(unlessMissing)) ?? '');
+  const json = maybeParseJson((await readFile(join(folder, DESCRIPTION), 'utf8').catch(ignoreMissing)) ?? '');
   return isJsonObject(json) ? (json as unknown as AuditOrigin) : undefined;
 }

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ignoreMissing } from '../core/linux/files/maybe-read.ts';
 
 export interface SeriesOpts {
   readonly folder: string;
@@ -41,7 +42,7 @@ export class Series {
   /** Yields the lines of each file, beginning with the newest file. */
   async *files(): AsyncGenerator<string[]> {
     for (const number of (await this.#numbers()).reverse())
-      yield ((await readFile(this.#pathOf(number), 'utf8').catch(unlessMissing)) ?? '').split('\n');
+      yield ((await readFile(this.#pathOf(number), 'utf8').catch(ignoreMissing)) ?? '').split('\n');
   }
 
   /** Returns the end of the newest file; undefined if there is none. */
@@ -76,7 +77,7 @@ export class Series {
   }
 
   async #sizeOf(number: number): Promise<number> {
-    return (await stat(this.#pathOf(number)).catch(unlessMissing))?.size ?? 0;
+    return (await stat(this.#pathOf(number)).catch(ignoreMissing))?.size ?? 0;
   }
 
   /** Finds the newest file, and ends its last line if a crash or a full disk has cut it off. */
@@ -97,7 +98,7 @@ export class Series {
 
   async #numbers(): Promise<number[]> {
     const pattern = new RegExp(`^${this.#opts.name}-(\\d{6,})\\.jsonl$`);
-    const names = (await readdir(this.#opts.folder).catch(unlessMissing)) ?? [];
+    const names = (await readdir(this.#opts.folder).catch(ignoreMissing)) ?? [];
     return names.flatMap((name) => pattern.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b);
   }
 
@@ -107,8 +108,3 @@ export class Series {
 }
 
 const NEWLINE = 0x0a;
-
-export function unlessMissing(error: unknown): undefined {
-  if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-  return undefined;
-}

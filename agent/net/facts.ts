@@ -46,16 +46,16 @@ export class NodeFactsReader {
     const { machine } = this.#modules;
     const dataPathAddr = this.#modules.dataPathAddr();
     const ownDevices = new Set([...bridges, this.#opts.names.meshDevice]);
-    const addresses = [...machine.addresses()].flatMap(([device, own]) =>
-      ownDevices.has(device) ? [] : own,
-    );
+    // Listing takes milliseconds on a node with many containers.
+    const byDevice = machine.addresses();
+    const addresses = [...byDevice].flatMap(([device, own]) => (ownDevices.has(device) ? [] : own));
     const lacks = (await machine.tableSupport()).missing.map(({ name }) => name);
     const translates = this.translates(needs, lacks);
     this.#busy = this.#busyOf(loopbackPorts);
     const isBehindNat =
       dataPathAddr !== undefined &&
       !dataPathAddr.startsWith('127.') &&
-      ![...machine.addresses().values()].flat().includes(dataPathAddr);
+      ![...byDevice.values()].flat().includes(dataPathAddr);
     return {
       names: this.#opts.names,
       netnsDir: this.#opts.netnsDir,

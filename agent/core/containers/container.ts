@@ -90,6 +90,13 @@ export class Container {
     this.#storage.commitSync();
   }
 
+  /** Like `updateSpec`, but without blocking. The change is on disk when the promise has resolved. */
+  saveSpec(change: Partial<ContainerSpec>): Promise<void> {
+    this.#spec = { ...this.#spec, ...change };
+    this.#storage.write(this.#spec, this.#run);
+    return this.#storage.committed();
+  }
+
   /** Changes the state. The change is on disk when this returns. */
   updateRun(change: Partial<ContainerRun>): void {
     this.saveRunSync({ ...this.#run, ...change });

@@ -374,7 +374,7 @@ export class ContainerEngine implements Containers {
     const container = this.find(idOrName);
     await container.lock.run(async () => {
       await this.#core.net.setReach(container.id, reach);
-      if (!sameValue(container.spec.reach ?? {}, reach)) container.updateSpec({ reach });
+      if (!sameValue(container.spec.reach ?? {}, reach)) await container.saveSpec({ reach });
     });
   }
 

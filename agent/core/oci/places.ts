@@ -108,6 +108,8 @@ class RootView {
   readonly mounts: Placed[] = [];
   readonly #root: string;
   readonly #isLocal = new Map<string, boolean>();
+  /** By folder and name. Most paths have the same parents, and each is looked at for its links and for its kind. */
+  readonly #found = new Map<string, Found>();
 
   constructor(root: string) {
     this.#root = root;
@@ -157,11 +159,15 @@ class RootView {
 
   #find(path: string): Found {
     const mount = this.mountAt(path);
-    if (mount === undefined) return findBelow(this.#root, path.slice(1));
+    if (mount === undefined) return this.#findBelow(this.#root, path.slice(1));
     const { type, source, destination } = mount;
     if (type !== 'bind' || path === destination || isWithin(path, '/dev')) return 'unknown';
     const isLocal = this.#isLocal.getOrInsertComputed(source, () => isLocalPath(source));
-    return isLocal ? findBelow(source, relative(destination, path)) : 'unknown';
+    return isLocal ? this.#findBelow(source, relative(destination, path)) : 'unknown';
+  }
+
+  #findBelow(folder: string, name: string): Found {
+    return this.#found.getOrInsertComputed(`${folder}\0${name}`, () => findBelow(folder, name));
   }
 }
 

@@ -1,9 +1,9 @@
-import { readFileSync, type Stats, statSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf, refused } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { decodeText } from '#proto/base/text.ts';
-import { entryNames } from '../linux/files/maybe-read.ts';
+import { entryNames, maybeStat } from '../linux/files/maybe-read.ts';
 
 /* Finds plugins by their files (https://docs.docker.com/engine/extend/plugin_api/#plugin-discovery). */
 
@@ -53,15 +53,6 @@ export function findPluginFile(folders: readonly string[], name: string): Plugin
       return { path, version: `${path} ${stats.ino} ${stats.mtimeMs}` };
   }
   return undefined;
-}
-
-function maybeStat(path: string): Stats | undefined {
-  try {
-    return statSync(path, { throwIfNoEntry: false });
-  } catch {
-    // A part of the path is no folder, or the name is too long.
-    return undefined;
-  }
 }
 
 /** Returns the address that a plugin's file gives. Throws FAILED_PRECONDITION if the file is not valid. */

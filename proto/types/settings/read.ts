@@ -69,7 +69,13 @@ function readerOf<Table extends Record<string, Setting>>(
 ): (spec: { readonly labels?: LabelMap | undefined } | undefined) => Values<Table> {
   const parsed = memoize(new WeakMap<LabelMap, Values<Table>>(), (labels) => parseAll(table, labels));
   const none: LabelMap = {};
-  return (spec) => parsed(spec?.labels ?? none);
+  // Callers make a new empty map for each object without labels.
+  return (spec) => parsed(spec?.labels !== undefined && hasKeys(spec.labels) ? spec.labels : none);
+}
+
+function hasKeys(labels: LabelMap): boolean {
+  for (const _ in labels) return true;
+  return false;
 }
 
 function parseAll<Table extends Record<string, Setting>>(table: Table, labels: LabelMap): Values<Table> {

@@ -1,7 +1,7 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { maybeParseJson } from '#proto/base/json.ts';
 
-/* Reads of files that may be missing, such as those of a process that has ended. All errors count as missing. */
+/* Reads of files that may be missing, such as those of a process that has ended. */
 
 export function maybeReadText(path: string, encoding: BufferEncoding = 'utf8'): string | undefined {
   try {
@@ -23,4 +23,18 @@ export function entryNames(folder: string): string[] {
   } catch {
     return [];
   }
+}
+
+/** Returns undefined if the path leads to no file that can be examined. */
+export function maybeStat(path: string): Stats | undefined {
+  try {
+    return statSync(path, { throwIfNoEntry: false });
+  } catch {
+    return undefined;
+  }
+}
+
+/** For `catch`: throws every error but that of a missing file. */
+export function ignoreMissing(error: unknown): undefined {
+  if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
 }

@@ -1,6 +1,7 @@
-import { lstat, opendir, rmdir, unlink } from 'node:fs/promises';
+import { opendir, rmdir, unlink } from 'node:fs/promises';
 import { mapLimited } from '#proto/base/limiter.ts';
 import { FILE_CALLS_MAX } from './folder.ts';
+import { ignoreMissing } from './maybe-read.ts';
 
 const ENTRIES_AT_ONCE = 256;
 const SLASH = Buffer.from('/');
@@ -12,18 +13,16 @@ const AS_BYTES = { encoding: 'buffer' as BufferEncoding, bufferSize: ENTRIES_AT_
  * request for each file at once, which holds the main thread and all other file operations for seconds.
  */
 export async function removeTree(root: string | Buffer): Promise<void> {
-  const stats = await lstat(root).catch(ignoreMissing);
-  if (stats === undefined) return;
-
-  const waiting = [{ path: Buffer.from(root), isFolder: stats.isDirectory(), depth: 0 }];
+  const waiting = [{ path: Buffer.from(root), mayBeFolder: true, depth: 0 }];
   const foldersByDepth: Buffer[][] = [];
-  const visit = async ({ path, isFolder, depth }: (typeof waiting)[number]): Promise<void> => {
-    if (!isFolder) return await unlink(path);
+  const visit = async ({ path, mayBeFolder, depth }: (typeof waiting)[number]): Promise<void> => {
+    if (!mayBeFolder) return await unlink(path);
+    if (await removeUnlessFilled(path)) return;
     foldersByDepth[depth] ??= [];
     foldersByDepth[depth].push(path);
     for await (const entry of await opendir(path, AS_BYTES)) {
       const inner = Buffer.concat([path, SLASH, Buffer.from(entry.name)]);
-      waiting.push({ path: inner, isFolder: entry.isDirectory(), depth: depth + 1 });
+      waiting.push({ path: inner, mayBeFolder: entry.isDirectory(), depth: depth + 1 });
     }
   };
   // The newest entries go first, so that the list never holds a whole level of a large tree.
@@ -35,6 +34,15 @@ export async function removeTree(root: string | Buffer): Promise<void> {
     await mapLimited(folders, FILE_CALLS_MAX, (path) => rmdir(path).catch(ignoreMissing));
 }
 
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error;
+/** Returns false for a folder with entries. Most folders of a container are empty, and listing one takes four requests. */
+async function removeUnlessFilled(path: Buffer): Promise<boolean> {
+  try {
+    await rmdir(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOTEMPTY') return false;
+    if (code !== 'ENOTDIR') throw error;
+    await unlink(path);
+  }
+  return true;
 }

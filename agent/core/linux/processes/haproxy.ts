@@ -1,8 +1,7 @@
 import { type ChildProcess, execFile } from 'node:child_process';
-import { type Stats, statSync } from 'node:fs';
 import type { Clock } from '#proto/base/clock.ts';
 import { HAPROXY_ID } from '#proto/types/haproxy-user.ts';
-import { maybeReadText } from '../files/maybe-read.ts';
+import { maybeReadText, maybeStat } from '../files/maybe-read.ts';
 import { spawnDetached } from './detached.ts';
 import { allPids, type ProcessRef, processRef } from './process.ts';
 
@@ -80,12 +79,4 @@ export function haproxyProcesses(folder: string): ProcessRef[] {
 /** Whether the process runs as HAProxy's user, for any daemon of this machine. */
 export function isHaproxyProcess(pid: number): boolean {
   return maybeReadText(`/proc/${pid}/status`)?.includes(`\nUid:\t${HAPROXY_ID}\t`) ?? false;
-}
-
-function maybeStat(path: string): Stats | undefined {
-  try {
-    return statSync(path);
-  } catch {
-    return undefined;
-  }
 }
