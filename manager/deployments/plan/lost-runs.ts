@@ -70,7 +70,8 @@ function lossesOf({ deployment }: TransitionInput, members: Members): Loss[] {
   if (deployment.spec.restores !== undefined) return [];
   return members.all.flatMap((member) => {
     const { state, wanted } = member;
-    const lost = state && !changesTasks(state.service, wanted) ? lostRunOf(state) : undefined;
-    return lost && lost.rewind.atMs > deployment.createdAtMs ? { ...lost, member } : [];
+    const lost = state && lostRunOf(state);
+    const counts = lost && lost.rewind.atMs > deployment.createdAtMs && !changesTasks(state.service, wanted);
+    return counts ? { ...lost, member } : [];
   });
 }
