@@ -51,7 +51,8 @@ export class StackWork implements AsyncDisposable {
         image: NAMED_IMAGE,
         command: [...STOPPABLE_COMMAND],
         environment: { VERSION: String(version) },
-        deploy: { replicas: REPLICAS },
+        // The default of Shoal and Swarm for such services. It is named, so that every release does the same work.
+        deploy: { replicas: REPLICAS, update_config: { order: 'stop-first' } },
         ...(files > 0 && at === 0 && { volumes: ['./files:/files'] }),
       },
     ]);
