@@ -129,7 +129,8 @@ export const bench: Bench = {
   ],
   slices: Object.keys({ ...SETUPS, ...OTHER_SLICES }),
   warmUp: 'none',
-  sliceMsMax: 300_000,
+  // Creating 1,000 routes on three managers takes 5 to 10 minutes of CPU time.
+  sliceMsMax: 900_000,
   runs: 1,
   async subjects(peers, tools = peers) {
     return pairedSubjects(new IngressLab(), {
