@@ -1,12 +1,12 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
-import { asciiJson } from '#proto/base/text.ts';
 import type { AuditCopies, AuditSource } from '#proto/http/audit.ts';
 import { type AuditQuery, type AuditRecord, newestRecords } from '#proto/types/access/audit.ts';
 import { Copies } from './copies.ts';
 import { Limiter } from './limiter.ts';
-import { search } from './search.ts';
+import { RecordWriter } from './record-writer.ts';
+import { matcherOf, search } from './search.ts';
 import { Series } from './series.ts';
 
 /** Each kind of record has files of its own, so that none pushes out another. */
@@ -59,9 +59,8 @@ export class AuditLog implements AuditSource, AsyncDisposable {
       );
     for (const [name, series] of this.#seriesIn(folder)) {
       const { isLimited } = SERIES[name as SeriesName];
-      const append: Series['append'] = (lines) =>
-        series.append(lines).then(() => void this.#writes.dispatchEvent(new Event('write')));
-      const writer = new RecordWriter({ append }, modules);
+      const onWrite = (): void => void this.#writes.dispatchEvent(new Event('write'));
+      const writer = new RecordWriter({ ...modules, series, onWrite });
       const write = (record: AuditRecord): void => writer.add(record);
       this.#parts.set(name, {
         series,
@@ -87,7 +86,7 @@ export class AuditLog implements AuditSource, AsyncDisposable {
       const found: AuditRecord[][] = [];
       for (const { series, writer } of this.#parts.values()) {
         await writer.idle();
-        found.push(await search(series, query, signal));
+        found.push(await search(series, query, signal), writer.unwritten().filter(matcherOf(query)));
       }
       return newestRecords(found.flat(), query.limit);
     } finally {
@@ -105,71 +104,7 @@ export class AuditLog implements AuditSource, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { limiter, writer } of this.#parts.values()) {
       limiter?.endPeriod();
-      await writer.idle();
+      await writer[Symbol.asyncDispose]();
     }
-  }
-}
-
-/** Records that wait for a stalled disk. Further ones are lost. */
-const QUEUED_MAX = 5_000;
-const LINES_PER_WRITE_MAX = 100;
-
-interface WriterModules {
-  readonly clock: Pick<Clock, 'wallMs'>;
-  readonly log: Log;
-}
-
-/**
- * Writes records in the background. No request waits for the disk or fails with it: a full disk is repaired through the API.
- * Lost records are counted, and the next write states their number.
- */
-class RecordWriter {
-  readonly #series: Pick<Series, 'append'>;
-  readonly #modules: WriterModules;
-  readonly #queued: string[] = [];
-  #writing: Promise<void> | undefined;
-  #lost = 0;
-
-  constructor(series: Pick<Series, 'append'>, modules: WriterModules) {
-    this.#series = series;
-    this.#modules = modules;
-  }
-
-  add(record: AuditRecord): void {
-    if (this.#queued.length >= QUEUED_MAX) this.#lose(1, new Error('too many records wait for the disk'));
-    else this.#queued.push(asciiJson(record));
-    this.#writing ??= this.#writeQueued();
-  }
-
-  /** Resolves when no record waits. */
-  async idle(): Promise<void> {
-    await this.#writing;
-  }
-
-  async #writeQueued(): Promise<void> {
-    do await this.#write(this.#queued.splice(0, LINES_PER_WRITE_MAX));
-    while (this.#queued.length > 0);
-    this.#writing = undefined;
-  }
-
-  async #write(lines: readonly string[]): Promise<void> {
-    const lost = this.#lost;
-    try {
-      await this.#series.append(lost === 0 ? lines : [asciiJson(this.#recordOfLoss(lost)), ...lines]);
-      this.#lost -= lost;
-    } catch (error) {
-      this.#lose(lines.length, error);
-    }
-  }
-
-  #lose(count: number, err: unknown): void {
-    if (this.#lost === 0) this.#modules.log.error('cannot write audit records', { err });
-    this.#lost += count;
-  }
-
-  #recordOfLoss(Count: number): AuditRecord {
-    const Time = new Date(this.#modules.clock.wallMs()).toISOString();
-    const sender = { User: '', Credential: '', Address: '' };
-    return { Time, ...sender, Action: 'audit.lost', Object: '', Project: '', Result: 'failed', Count };
   }
 }

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
-import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { appendFile, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { tryReserve } from '../core/linux/files/allocate.ts';
 import { ignoreMissing } from '../core/linux/files/maybe-read.ts';
 
 export interface SeriesOpts {
@@ -20,23 +21,43 @@ export class Series {
   readonly #opts: SeriesOpts;
   /** The file that is written; undefined before the first write, and after a failed one. */
   #last: { readonly number: number; readonly bytes: number } | undefined;
+  readonly #unsynced = new Set<number>();
 
   constructor(opts: SeriesOpts) {
     this.#opts = opts;
   }
 
-  /** Appends lines of ASCII, and deletes the oldest files beyond the limit. Calls must not overlap. */
-  async append(lines: readonly string[]): Promise<void> {
+  /**
+   * Appends lines of ASCII, and deletes the oldest files beyond the limit. Returns how many of the lines the disk has taken.
+   * Calls must not overlap.
+   */
+  async append(lines: readonly string[]): Promise<number> {
     const text = `${lines.join('\n')}\n`;
     const last = this.#last;
     this.#last = undefined;
     const { number, bytes } = last ?? (await this.#resume());
     const isFull = bytes > 0 && bytes + text.length > this.#opts.fileBytesMax;
     const next = isFull ? { number: number + 1, bytes: text.length } : { number, bytes: bytes + text.length };
-    await appendFile(this.#pathOf(next.number), text, { mode: 0o600 });
+    await using file = await open(this.#pathOf(next.number), 'a', 0o600);
+    // The file gets all its space at once, so it can still grow when the disk is full.
+    if (next.number !== last?.number) tryReserve(file.fd, this.#opts.fileBytesMax);
+    const { bytesWritten } = await file.write(text);
+    this.#unsynced.add(next.number);
+    // A line that lacks only its end counts, because the next write adds that.
+    if (bytesWritten < text.length) return text.slice(0, bytesWritten + 1).split('\n').length - 1;
     this.#last = next;
-    // After the write: on a full disk, old records are worth more than an empty file.
-    if (isFull) await this.#prune();
+    // After the write: on a full disk, old records are worth more than an empty file. The next new file tries again.
+    if (isFull) await this.#prune().catch(() => undefined);
+    return lines.length;
+  }
+
+  /** Makes the appended lines survive a loss of power. Must not overlap with `append`. */
+  async sync(): Promise<void> {
+    for (const number of this.#unsynced) {
+      await using file = await open(this.#pathOf(number)).catch(ignoreMissing);
+      await file?.datasync();
+      this.#unsynced.delete(number);
+    }
   }
 
   /** Yields the lines of each file, beginning with the newest file. */

@@ -5,7 +5,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
-  writeFileSync,
+  symlinkSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -129,13 +129,15 @@ test('restart: damaged lines and one that was cut off cost no other record', asy
   t.deepEqual(await read(next), [auditRecord(1), auditRecord(2)]);
 });
 
-test('failed writes: are logged once, and the next write states how many records were lost', async (t) => {
-  const { log, folder, errors } = openLog(t);
-  writeFileSync(folder, 'a file in place of the folder');
-  for (const second of [1, 2, 3]) log.add('changes', auditRecord(second));
-  await log[Symbol.asyncDispose]();
-  t.deepEqual(errors, ['cannot write audit records']);
+test('failed writes: searches find the records meanwhile, and they are written later', async (t) => {
+  const { log, folder, clock, errors } = openLog(t);
+  symlinkSync(`${folder}-missing`, folder);
+  const records = [1, 2, 3].map((second) => auditRecord(second));
+  for (const record of records) log.add('changes', record);
+  t.deepEqual(await read(log, { sinceMs: 2_000 }), records.slice(1));
   rmSync(folder);
-  log.add('changes', auditRecord(4));
-  t.like(await read(log), { length: 2, 0: auditRecord(4), 1: { Action: 'audit.lost', Count: 3 } });
+  await clock.advance(1_000);
+  t.deepEqual(await read(log), records);
+  t.is(readFileSync(join(folder, 'changes-000001.jsonl'), 'utf8').match(/\n/g)?.length, 3);
+  t.deepEqual(errors, ['cannot write audit records']);
 });
