@@ -14,7 +14,7 @@ The YAML aliases of one file may expand to 250,000 values, keys included, and 20
 it. It cannot check a pipe other than the standard input, or a file that Compose fetches from Git or a registry.
 
 The top-level key \`x-shoal-cluster\` names the cluster of a project, or a list of clusters. Commands are then [refused on any other](../guides/ci.md#staging-and-production).
-The top-level key \`x-shoal-shared-secrets\` lists the secrets in which a [preview](../guides/previews.md#secrets) may have a value of production.
+The top-level key \`x-shoal-shared-secrets\` lists the secrets and variables in which a [preview](../guides/previews.md#secrets) may have a value of production.
 
 ## Environment variables
 

@@ -179,6 +179,34 @@ x-shoal-shared-secrets: [pip]`;
   t.regex(problems[3]?.Message ?? '', /\.\/link leads to \.\/a\.private, which is not one/);
 });
 
+test('preview: a URL with a password for an outside server must be overridden or shared', async (t) => {
+  const compose = `
+x-shoal-shared-secrets: [SHARED]
+services:
+  db: {image: db, networks: {default: {aliases: [db.inner]}}}
+  web:
+    build: {context: ., args: {BUILT: "$LIVE", OWN_ARG: "$LIVE"}}
+    env_file: web.env
+    environment: {DATABASE_URL: "$LIVE", OWN: "$LIVE", SHARED: "$LIVE", PUBLIC: "https://key@a.test:1/b:c@d.test",
+      INNER: "pg://u:p@db:5432,db.inner,127.0.0.1/x", SET: "mongodb://u:p@db,[fd00::1]:1"}`;
+  const override = 'services: {web: {build: {args: {OWN_ARG: $TEST}}, environment: [OWN=$TEST]}}';
+  const cwd = writeProject(t, {
+    'compose.yaml': compose,
+    'compose.preview.yaml': override,
+    'web.env': 'CACHE=redis://:hidden@10.1.0.5:6379',
+    Dockerfile: '',
+  });
+  trackAll(cwd);
+  const env = { LIVE: 'postgres://shop:hid@den@db.shop.test/shop', TEST: 'postgres://u:p@test.shop.test' };
+  const { problems } = await loadPreview(cwd, env);
+  t.deepEqual(problems.map(({ Key, Message }) => `${Key} ${Message.split(',')[0]}`).sort(), [
+    'build.args BUILT has a password for db.shop.test',
+    'environment CACHE has a password for 10.1.0.5',
+    'environment DATABASE_URL has a password for db.shop.test',
+    'environment SET has a password for [fd00::1]',
+  ]);
+});
+
 test('preview: says that it has skipped .env and dropped the ports', async (t) => {
   const compose = `services: {web: {image: web, ports: ["8080:80"], environment: {A: "$\{DBPW:?}"}}}`;
   const cwd = writeProject(t, { 'compose.yaml': compose, '.env': 'DBPW=live' });
