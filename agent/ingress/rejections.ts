@@ -138,7 +138,8 @@ export class Rejections implements Disposable {
     );
     const rejected = [...refused].map(([route, reason]) => {
       const previous = isServed(route) ? undefined : served.get(keyOf(route));
-      return { route, reason, substitute: previous ? { ...previous, tasks: route.tasks } : closed(route) };
+      const isKept = previous !== undefined && admissionOf(previous) === admissionOf(route);
+      return { route, reason, substitute: isKept ? { ...previous, tasks: route.tasks } : closed(route) };
     });
     const substitutes = await bisect([rejected], (some) =>
       check([...accepted, ...some.map((each) => each.substitute)]),
@@ -177,6 +178,12 @@ function keyOf({ serviceId, route }: ServedRoute): string {
 
 function haveSameOptions(a: ServedRoute, b: ServedRoute | undefined): boolean {
   return b !== undefined && JSON.stringify({ ...a, tasks: [] }) === JSON.stringify({ ...b, tasks: [] });
+}
+
+/** Returns what decides who gets in. An earlier form of a route that differs in it could admit clients that are now refused. */
+function admissionOf({ route, users, authRoute, bypassKey }: ServedRoute): string {
+  const { allow, basicAuthSecret, forwardAuth, inMaintenance } = route;
+  return JSON.stringify([allow, basicAuthSecret, users, forwardAuth, authRoute, inMaintenance, bypassKey]);
 }
 
 /** Returns a route without options that refuses the same requests. */

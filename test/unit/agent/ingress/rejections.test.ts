@@ -27,3 +27,20 @@ test('rejections: before a reload, only new and changed routes are checked; befo
     });
   t.deepEqual(checked, ['changed,new', 'same,changed,new']);
 });
+
+test('rejections: a route keeps its last form only if that admits the same clients', async (t) => {
+  const conditions = { set: () => undefined, clear: () => undefined };
+  using rejections = new Rejections({ clock: new VirtualClock(), conditions });
+  const running = stateOf(servedRoute('faster', []), servedRoute('guarded', []));
+  rejections.report(running);
+  const next = stateOf(
+    servedRoute('faster', [], { compress: 'true' }),
+    servedRoute('guarded', [], { compress: 'true', allow: '10.0.0.0/8' }),
+  );
+  await rejections.check(next, running, async ({ routes }) =>
+    routes.some(({ route }) => route.compresses) ? 'no compression' : undefined,
+  );
+  const [faster, guarded] = rejections.accepted(next, undefined).routes;
+  t.deepEqual(faster, running.routes[0]);
+  t.true(guarded?.route.inMaintenance);
+});
