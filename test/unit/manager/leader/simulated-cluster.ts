@@ -281,7 +281,9 @@ export class SimulatedCluster {
   settle(): void {
     for (let steps = 0; steps < STEPS_MAX; steps++) {
       this.reconcile();
-      if (!this.agentsStep() && this.reconcile().length === 0) return;
+      const version = this.#version;
+      if (this.agentsStep()) continue;
+      if ((version === this.#version && this.#work.isEmpty) || this.reconcile().length === 0) return;
     }
     throw new Error(`the cluster still changes after ${STEPS_MAX} steps`);
   }
@@ -290,12 +292,15 @@ export class SimulatedCluster {
   advance(ms: number): void {
     const untilMs = this.nowMs + ms;
     this.settle();
-    while (this.requeueAtMs <= untilMs) {
-      assert(this.requeueAtMs > this.nowMs, 'a requeue time is in the future');
-      this.nowMs = this.requeueAtMs;
-      this.settle();
-    }
+    while (this.requeueAtMs <= untilMs) this.advanceToRequeue();
     this.nowMs = untilMs;
+  }
+
+  /** Advances a settled cluster to the next time for which a controller has asked. */
+  advanceToRequeue(): void {
+    assert(this.requeueAtMs > this.nowMs, 'a requeue time is in the future');
+    this.nowMs = this.requeueAtMs;
+    this.settle();
   }
 
   #agentTransition(task: Task): Change[] {

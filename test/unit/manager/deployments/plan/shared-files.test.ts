@@ -14,6 +14,7 @@ import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
 import { testSeeds } from '#test/support/seeds.ts';
+import { sized } from '#test/support/suite.ts';
 import { app, MINUTE_MS, Stack, withFiles } from './compose-stack.ts';
 import { JOB, START_FIRST } from './simulated-stack.ts';
 
@@ -376,7 +377,7 @@ test('shared files: the volume forgets their version with its last service', (t)
 });
 
 test('shared files: after any deployments and restarts, the directory has the files of the last that succeeded', (t) => {
-  for (const seed of testSeeds(6)) {
+  for (const seed of testSeeds(sized({ short: 2, full: 6 }))) {
     const random = seededRandom(seed);
     const chance = (share: number): boolean => random.next() < share;
     const sim = new Files(migrate(1, 1), web(1), withFiles('worker:1', 1));

@@ -106,7 +106,7 @@ export class SimulatedStack extends SimulatedCluster {
     const untilMs = this.nowMs + 3_600_000;
     for (this.settle(); this.status().result === undefined;) {
       assert(this.requeueAtMs < untilMs, `the deployment does not end: ${this.progress().summary}`);
-      this.advance(this.requeueAtMs - this.nowMs);
+      this.advanceToRequeue();
     }
     return this.status().result as string;
   }
