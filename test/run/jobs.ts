@@ -65,16 +65,23 @@ const LOADS_COMMANDS = /\/(shoal-command|client-command|man-pages)\.ts';$/m;
 
 /**
  * Returns the jobs that run `files`. The bundles depend on `allTests`, so that a selection never puts two files into one
- * process that a whole run keeps apart: their titles may be equal.
+ * process that a whole run keeps apart: their titles may be equal. With `hasOnePair`, all directories share one cluster of two
+ * nodes, which suits the few tests of `npm test`.
  */
-export function jobsOf(files: readonly SourceFile[], allTests: readonly SourceFile[]): Job[] {
+export function jobsOf(
+  files: readonly SourceFile[],
+  allTests: readonly SourceFile[],
+  { hasOnePair = false } = {},
+): Job[] {
   const bundles = [...unitBundlesOf(allTests), ...BUNDLES];
   const ordered = files.toSorted((a, b) => TIERS.indexOf(tierOf(a)) - TIERS.indexOf(tierOf(b)));
-  const jobs = [...Map.groupBy(ordered, (file) => jobNameOf(file, bundles))].map(([name, members]) => ({
-    name,
-    files: members,
-    load: ORDINARY_LOAD,
-  }));
+  const jobs = [...Map.groupBy(ordered, (file) => jobNameOf(file, bundles, hasOnePair))].map(
+    ([name, members]) => ({
+      name,
+      files: members,
+      load: ORDINARY_LOAD,
+    }),
+  );
   // Jobs with several files are the longest, and short ones fill the processors at the end.
   return jobs.sort((a, b) => Number(b.files.length > 1) - Number(a.files.length > 1));
 }
@@ -92,12 +99,12 @@ function unitDirectoriesOf(path: string): string[] {
   return parent.startsWith('test/unit/') ? [parent, ...unitDirectoriesOf(parent)] : [];
 }
 
-function jobNameOf({ path, text }: SourceFile, bundles: readonly string[]): string {
+function jobNameOf({ path, text }: SourceFile, bundles: readonly string[], hasOnePair: boolean): string {
   if (NEEDS_OWN_PROCESS.test(text) || LOADS_COMMANDS.test(text)) return path;
   if (!SHARED_CLUSTER.test(text)) return bundles.find((folder) => path.startsWith(`${folder}/`)) ?? path;
   return text.includes('withSharedManagers(')
     ? 'test/e2e (shared managers)'
-    : `${posix.dirname(path)} (shared pair)`;
+    : `${hasOnePair && isInNpmTest({ path, text }) ? 'test/e2e' : posix.dirname(path)} (shared pair)`;
 }
 
 /** Returns true if the file needs root, containers or programs that `deploy/setup` installs. */

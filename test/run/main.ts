@@ -2,8 +2,9 @@
  * `npm test [-- [--verbose] [--budgets] [--units | --machine] [PATH…]]`: runs all tests outside test/{release,explore,vm}, or those in these
  * files and folders. A machine that cannot run containers runs the others, and says what it has left out.
  */
+import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { relative, resolve } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import { whyNoContainers } from '#deploy/local/requirements.ts';
 import { FLAG, readArguments, refuse, setUp } from './command.ts';
 import { REPO, readFiles, type SourceFile } from './files.ts';
@@ -52,10 +53,15 @@ const refusal = forMachine.length > 0 ? await whyNoContainers() : undefined;
 const isolates = forMachine.length > 0 && refusal === undefined;
 if (refusal !== undefined)
   console.log(`${refusal}\nRunning the tests that need no ${ofLinux ? 'Linux' : 'privileges'}.`);
-if (isolates) setUp('--test');
+if (isolates) {
+  setUp('--test');
+  // In a fresh clone, each daemon of the first jobs would fill the cache of modules.
+  execFileSync(process.execPath, ['--no-warnings', join(REPO, 'deploy/bin/strip-types.mjs')]);
+}
 const leftOut = isolates ? forMachine.filter(lacksBrowser) : forMachine;
 const runnable = chosen.filter((file) => !leftOut.includes(file));
-const results = await runJobs(jobsOf(runnable, all), { isolates, verbose: opts.verbose });
+const jobs = jobsOf(runnable, all, { hasOnePair: true });
+const results = await runJobs(jobs, { isolates, verbose: opts.verbose });
 const notRun = leftOut.length === 0 ? undefined : notRunOf(leftOut, refusal ?? NO_BROWSER);
 const budgets = opts.budgets ? budgetLines(results) : [];
 console.log([...budgets, ...closingLines(results, performance.now(), { notRun })].join('\n'));
