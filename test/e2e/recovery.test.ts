@@ -1,4 +1,3 @@
-import test from 'ava';
 import type { RaftView } from '#proto/api/managers.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
@@ -14,7 +13,7 @@ function stateOf(cluster: E2eCluster, name: string): Promise<string> {
   return cluster.docker('m3', 'node', 'inspect', '-f', format, name);
 }
 
-test.serial(
+releaseTest(
   'force-new-cluster: the last manager continues alone, workers follow it, and the lost managers return as workers',
   async (t) => {
     await withSharedManagers(t, async (cluster) => {

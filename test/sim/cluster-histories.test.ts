@@ -42,7 +42,7 @@ test.serial(
   'clusters: after any commands and faults, they become what their users asked for',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 6, full: 40 })).filter((seed) => !seedHasVolumes(seed)),
+  seedsTo(sized({ short: 3, full: 40 })).filter((seed) => !seedHasVolumes(seed)),
 );
 
 test.serial(
@@ -56,12 +56,12 @@ test.serial(
   'deployments: whatever fails, a stack ends wholly new or wholly old, and the result tells which',
   checkHistories,
   'deployments',
-  [...seedsTo(sized({ short: 2, full: 15 })), ...failedSeeds('deployments')],
+  [...seedsTo(sized({ short: 1, full: 15 })), ...failedSeeds('deployments')],
 );
 
 test.serial(
   'memory: no task is put where it does not fit while an allowed node has room, and measurements move none back and forth',
   checkHistories,
   'memory',
-  [...seedsTo(sized({ short: 2, full: 10 })), ...failedSeeds('memory')],
+  [...seedsTo(sized({ short: 1, full: 10 })), ...failedSeeds('memory')],
 );

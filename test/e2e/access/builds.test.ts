@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type Access, answerOf, enableAccess, type LoggedIn } from '#test/support/e2e/access.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
@@ -92,7 +92,7 @@ function nodesIn(cluster: E2eCluster, mountinfo: string): string {
   return nodes.map(({ name }) => name).join();
 }
 
-test.serial("a member's build steps run on a worker, and on a manager only with the exception", async (t) => {
+releaseTest("a member's build steps run on a worker, and on a manager only with the exception", async (t) => {
   await withSharedPair(t, async (cluster) => {
     using access = await enableAccess(cluster);
     await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { DockerAnswer } from '#test/support/docker-cli.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { answerOf, enableAccess, type LoggedIn } from '#test/support/e2e/access.ts';
@@ -9,6 +9,7 @@ import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { containerOf, socketOf, startService } from '#test/support/e2e/task-sockets.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const IMAGE = 'shoal.internal/web:1';
@@ -22,7 +23,7 @@ interface Scene {
   readonly cli: DockerCli;
 }
 
-test.serial(
+releaseTest(
   'roles on one node: users and the sockets of tasks reach only what their projects own',
   async (t) => {
     await withSharedPair(t, async (cluster) => {

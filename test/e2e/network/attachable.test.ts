@@ -1,12 +1,12 @@
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { IS_RELEASE } from '#test/support/suite.ts';
+import { IS_RELEASE, releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-test.serial(
+releaseTest(
   'attachable network: containers outside services reach services and each other from every node',
   async (t) => {
     await withSharedPair(t, async (cluster) => {

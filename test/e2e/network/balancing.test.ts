@@ -1,16 +1,17 @@
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { exchange } from '#test/support/net/echo.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const PORT = 8080;
 const ECHO_PORT = 8081;
 const AFFINITY = 'shoal.network.affinity';
 
-test.serial('load balancing: docker’s client changes it by labels, and no task restarts', async (t) => {
+releaseTest('load balancing: docker’s client changes it by labels, and no task restarts', async (t) => {
   await withSharedNode(t, async (cluster) => {
     await buildWebImage(cluster, 'm1', '1');
     const tasks = await createWeb(cluster, 3, ['-p', `${PORT}:80`, '--label', `${AFFINITY}=client`]);

@@ -1,14 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const NODES = { m1: 'fd00:90::1', w1: 'fd00:90::2' } as const;
 
-test.serial(
+releaseTest(
   'IPv6: services and containers reach each other, and nodes publish ports at their addresses',
   async (t) => {
     await withSharedPair(t, async (cluster) => {

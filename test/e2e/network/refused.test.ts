@@ -1,15 +1,15 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { parse } from 'yaml';
 import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { containerOf } from '#test/support/e2e/two-projects.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const SERVICE = { image: 'web:1', stop_signal: 'SIGKILL' };
 
-test.serial('network refused: lists a refusal, and the labels that it suggests allow the connection', (t) =>
+releaseTest('network refused: lists a refusal, and the labels that it suggests allow the connection', (t) =>
   withSharedNode(t, async (cluster) => {
     const file = join(cluster.folder, 'compose.yaml');
     const deploy = async (web: object, db: object): Promise<void> => {

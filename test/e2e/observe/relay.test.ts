@@ -14,7 +14,7 @@ import {
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { WebSocket } from 'ws';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { signalDaemon } from '#deploy/local/daemon.ts';
@@ -25,7 +25,7 @@ import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { containerOf, IMAGE } from '#test/support/e2e/two-projects.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { sized } from '#test/support/suite.ts';
+import { releaseTest, sized } from '#test/support/suite.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 const BIN = join(import.meta.dirname, '../../../deploy/bin');
@@ -38,7 +38,7 @@ interface Lab {
   start(command: string): Running;
 }
 
-test.serial(
+releaseTest(
   'relay: a manager reaches the task of a worker, under the same rules, and names a lost node',
   async (t) => {
     await withSharedPair(t, async (cluster) => {

@@ -1,10 +1,10 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { IS_RELEASE } from '#test/support/suite.ts';
+import { IS_RELEASE, releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* The commands that take their stack from the directory. Only deployments get the required environment variable. */
@@ -46,7 +46,7 @@ function projectIn(t: ExecutionContext, cluster: E2eCluster): Project {
   return { directory, shoal, deploy };
 }
 
-test.serial("in a project's directory: deploy --only, stack ps, exec and rollback", async (t) => {
+releaseTest("in a project's directory: deploy --only, stack ps, exec and rollback", async (t) => {
   await withSharedNode(t, async (cluster) => {
     await buildWebImage(cluster, 'm1', '1');
     const project = projectIn(t, cluster);

@@ -1,4 +1,3 @@
-import test from 'ava';
 import type { Site } from '#deploy/demo/site.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
@@ -45,7 +44,7 @@ function untilAsleep(cluster: E2eCluster, name: string): Promise<true> {
   return waitFor(`${name} sleeps`, async () => (await inspect(cluster, name)).Asleep);
 }
 
-test.serial(
+releaseTest(
   'requests: a canary that fails every third goes back, and the first one wakes an idle service',
   async (t) => {
     t.timeout(TIMEOUT_MS);

@@ -60,7 +60,7 @@ test.serial('a restart gives a task one successor, and its container does not st
   });
 });
 
-test.serial('the container of a completed task starts again, and then restarts like any other', async (t) => {
+releaseTest('the container of a completed task starts again, and then restarts like any other', async (t) => {
   t.timeout(300_000);
   await withSharedNode(t, async (cluster) => {
     await buildWebImage(cluster, 'm1', '1');
@@ -78,7 +78,7 @@ test.serial('the container of a completed task starts again, and then restarts l
   });
 });
 
-test.serial('the containers of a job and of a service that runs once start again', async (t) => {
+releaseTest('the containers of a job and of a service that runs once start again', async (t) => {
   t.timeout(300_000);
   await withSharedNode(t, async (cluster) => {
     await buildWebImage(cluster, 'm1', '1');

@@ -125,7 +125,7 @@ test.serial(
   },
 );
 
-test.serial(
+releaseTest(
   'start-first: the command warns, and the old task has ended before the new one starts',
   async (t) => {
     t.regex(await lab.create('one', '--update-order', 'start-first'), /volume one.*shoal\.volume\.overlap/s);
@@ -156,7 +156,7 @@ releaseTest('slot in the name: each replica has a volume of its own, which moves
   t.deepEqual(await lab.running('part', 1), first);
 });
 
-test.serial('missing folder: no task starts on an empty one until the volume is reset', async (t) => {
+releaseTest('missing folder: no task starts on an empty one until the volume is reset', async (t) => {
   await lab.create('gone');
   const { node } = await lab.running('gone');
   await lab.docker('m1', 'service', 'scale', '-d', 'gone=0');
