@@ -121,7 +121,7 @@ export function isFailure(state: ServiceState, policy: RolloutPolicy, task: Task
   if (!endedByItself(task) || isMeantToEnd(state, task)) return false;
   if (!policy.followsSwarm) return !hasSucceeded(state.service, task);
   const { startedAtMs, atMs } = task.status;
-  return startedAtMs === undefined || atMs - startedAtMs <= policy.watchMs;
+  return startedAtMs === undefined || atMs - startedAtMs <= Math.max(policy.watchMs, policy.delayMs ?? 0);
 }
 
 /** Returns the first failure of each slot, ordered by time. */

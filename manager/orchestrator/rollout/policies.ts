@@ -20,13 +20,15 @@ export interface RolloutPolicy {
   readonly includes: (task: Task) => boolean;
   /** How long each of its tasks must run. */
   readonly watchMs: number;
+  /** The pause after each new task, before the next one is replaced. */
+  readonly delayMs?: number;
   /** The share of slots in which a task may fail at all. */
   readonly failureRatioMax: number;
   /** The slots that must come to a result. Without it, the whole service must be ready. */
   readonly slots?: readonly Slot[];
   /**
-   * Swarm's rules: a task fails only within `watchMs` or by missing its deadline, and nothing but the share of failed slots
-   * ends the rollout. An exit with 0 is a failure, whatever the restart policy, unless a deployment has written the spec.
+   * Swarm's rules: a task fails only within `watchMs` or `delayMs`, or by missing its deadline. Nothing but the share of failed
+   * slots ends the rollout. An exit with 0 is a failure, whatever the restart policy, unless a deployment has written the spec.
    */
   readonly followsSwarm?: boolean;
   /** With too many failures, the rollout fails only when all slots have a result. */
@@ -73,6 +75,7 @@ export function updatePolicy(state: ServiceState, status: UpdateStatus, nowMs: n
     sinceMs: status.startedAtMs,
     includes: (task) => isOfUpdate(status, task, nowMs) && !state.isOutdated(task),
     watchMs: config.monitorNs / NS_PER_MS,
+    delayMs: config.delayNs / NS_PER_MS,
     failureRatioMax: config.maxFailureRatio,
     followsSwarm: true,
     continues: config.failureAction === 'continue',

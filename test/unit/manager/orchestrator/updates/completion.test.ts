@@ -1,4 +1,5 @@
 import test from 'ava';
+import { TaskState } from '#proto/types/states.ts';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
 
 test('update: when the service is scaled to 0 and gets a new spec during an update, the update completes', (t) => {
@@ -28,4 +29,19 @@ test('update: when the clock of a node is behind, its task is monitored for the 
   t.is(sim.get(web).update?.state, 'updating');
   sim.advance(1);
   t.is(sim.get(web).update?.state, 'completed');
+});
+
+test('update: when a new task crashes after the monitor period but within the delay, the other tasks stay', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const update = { monitorNs: 2e9, delayNs: 15e9 };
+  const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 }, update });
+  sim.settle();
+  sim.image(web, 'web:2');
+  sim.advance(7_000);
+  const tasksOf = (image: string) => sim.running(web).filter((task) => sim.imageOf(task) === image);
+  for (const task of tasksOf('web:2')) sim.report(task, { state: TaskState.Failed });
+  sim.advance(60_000);
+  t.is(sim.get(web).update?.state, 'paused');
+  t.is(tasksOf('web:1').length, 1);
 });
