@@ -37,12 +37,10 @@ function whyMissing({ view }: StackDraft, name: string, owners: Owners): string 
   return `no node has the external volume ${name}: create it with "docker volume create ${name}", or declare it without "external"`;
 }
 
-function whyForeign({ view, stack, findings }: StackDraft, name: string, owners: Owners): string | undefined {
-  const owner = owners.get(name);
-  if (owner !== undefined && owner !== stack)
-    return `volume ${name} belongs to stack ${owner}: to share it, declare it with "external: true"; or choose another name`;
-  const former = ownerOf(view.volumes.get(name) ?? {});
-  if (former !== undefined && former !== stack && hasVolume(view, name))
-    findings.warn({}, `volume ${name} has data that stack ${former} has left`);
-  return undefined;
+/** The data of a removed stack is still its own: the names of two stacks' volumes can be equal by chance. */
+function whyForeign({ view, stack }: StackDraft, name: string, owners: Owners): string | undefined {
+  const former = hasVolume(view, name) ? ownerOf(view.volumes.get(name) ?? {}) : undefined;
+  const owner = owners.get(name) ?? former;
+  if (owner === undefined || owner === stack) return undefined;
+  return `volume ${name} belongs to stack ${owner}: to share it, declare it with "external: true"; or choose another name`;
 }

@@ -62,6 +62,10 @@ test('stack rm: takes what the stack has created, and leaves what others use or 
     { ...volume('old_data', 'shop'), Target: '/old' },
     { ...volume('shop_shared', 'shop'), Target: '/shared' },
   ];
+  // Docker's commands may mount the volume of any stack.
+  await lab.api.create(
+    service('shop_db', { Labels: { [STACK_LABEL]: 'shop' }, container: { Mounts: mounts } }),
+  );
   const shop = app('shop');
   await lab.deploy({
     ...shop,
@@ -90,6 +94,22 @@ test('stack rm: takes what the stack has created, and leaves what others use or 
   t.deepEqual(names(lab), ['blog_web']);
   t.deepEqual(lab.view.stacks.get('shop')?.removal, { volumes: ['shop_data'] });
   t.is((await lab.api.call('DELETE', '/shoal/stacks/none')).status, 404);
+});
+
+test('stack rm: the data that stays is still its own, and another stack gets it only as an external volume', async (t) => {
+  await using lab = await StackLab.open();
+  await lab.deploy(app('shop_eu'), 'shop_eu');
+  await removal(lab, 'DELETE', 'shop_eu', false);
+  await lab.settle();
+  const mounting = (owner?: string) => [
+    service('web', { container: { Mounts: [volume('shop_eu_data', owner)] } }),
+  ];
+  t.regex(
+    (await lab.problems({ Services: mounting('shop') })).join(),
+    /volume shop_eu_data belongs to stack shop_eu/,
+  );
+  t.deepEqual(await lab.problems({ Services: mounting(), ExternalVolumes: ['shop_eu_data'] }), []);
+  t.truthy(await lab.deploy(app('shop_eu'), 'shop_eu'), 'the stack itself may return');
 });
 
 test('expiry: each deployment renews it, also one without changes, and "never" ends it', async (t) => {
