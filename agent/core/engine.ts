@@ -256,6 +256,8 @@ export interface Containers {
   markNotReplaced(idOrName: string, isNotReplaced: boolean): void;
   /** Whether a process of the container listens on a port that other containers can reach. */
   hasListener(id: string): Promise<boolean>;
+  /** Whether the container has an entrypoint script and a command, and the script still runs. */
+  isInEntrypoint(id: string): boolean;
   /** Returns undefined if there is no container with this id, or if it has no process. */
   counters(id: string): ContainerCounters | undefined;
   /** Returns all containers with this label, and with this value if one is given. */

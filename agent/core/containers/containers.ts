@@ -25,6 +25,7 @@ import { runOnce } from '../execs/run-once.ts';
 import { cgroupOf, countersOf } from '../execs/usage.ts';
 import { hasListener } from '../linux/net/own-listeners.ts';
 import { isAlive, signalProcess } from '../linux/processes/process.ts';
+import { runsScript } from '../linux/processes/scripts.ts';
 import { requestedSignal, signalNumber } from '../linux/processes/signals.ts';
 import { firstOutput } from '../logs/first-output.ts';
 import { readLog } from '../logs/reader.ts';
@@ -384,6 +385,13 @@ export class ContainerEngine implements Containers {
 
   hasListener(id: string): Promise<boolean> {
     return hasListener(cgroupOf(this.#core, this.find(id)).processes());
+  }
+
+  isInEntrypoint(id: string): boolean {
+    const container = this.find(id);
+    const { Entrypoint, Cmd } = container.spec.config;
+    const script = Cmd?.length ? Entrypoint?.[0] : undefined;
+    return script !== undefined && runsScript(cgroupOf(this.#core, container).processes(), script);
   }
 
   counters(id: string): ContainerCounters | undefined {

@@ -33,6 +33,7 @@ import { ContainerInheritance, type ContainerInheritanceModules } from './contai
 import { ContainerReach } from './container-reach.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { trafficOf } from './container-traffic.ts';
+import { awaitDatabaseSetup } from './database-setup.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
 import { ListenWatch } from './listen-watch.ts';
@@ -168,6 +169,8 @@ export class ContainerController implements TaskController {
     const hookFailure = await this.#hooks.postStart(id, signal, explain);
     if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, explain, signal);
     await this.#healthy(id, explain, signal);
+    if (this.#lifecycle?.isFirstStart || this.#lifecycle?.isNewVersion)
+      await awaitDatabaseSetup(id, this.#modules, explain, signal);
     const reason = await this.#listening(id, explain, signal);
     await this.#deliverPorts(id, signal);
     const { Running, ExitCode } = containers.summary(id).state;

@@ -2,6 +2,7 @@ import type { StackDanger, StackProblem } from '#proto/api/stacks.ts';
 import { problemAt } from '#proto/text/deployment-problems.ts';
 import type { DangerKind } from '#proto/types/acceptance.ts';
 import { dataMountsOf, secondWriterText } from '#proto/types/dangers.ts';
+import { DATABASE_PORTS } from '#proto/types/database-ports.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
@@ -27,11 +28,6 @@ import { isLimited, isSamePort } from './ports-plan.ts';
 
 /** A range of ports can have thousands. */
 const PORTS_NAMED_MAX = 5;
-
-/** The ports on which databases and caches listen by default. */
-const DATABASE_PORTS = new Set([
-  1433, 1521, 2379, 3306, 5432, 5984, 6379, 6432, 7687, 8086, 8123, 9042, 9200, 11211, 26257, 27017, 28015,
-]);
 
 /** Returns the changes of a deployment that can lose or expose data, or drop requests. */
 export function dangersOf(view: StoreView, prepared: PreparedStack, outline: Outline): StackDanger[] {

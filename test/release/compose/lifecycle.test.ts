@@ -131,6 +131,42 @@ test.serial(
   },
 );
 
+test.serial(
+  'lifecycle: the import of a database is awaited without a health check, unlike its client',
+  async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withSharedPair(t, async (cluster) => {
+      const { deploy, inDb, shoal } = await projectOn(cluster);
+      const folder = join(cluster.folder, 'db');
+      mkdirSync(folder);
+      const script = `#!/bin/sh\n[ "$1" = serve ] || exec "$@"\n${IMPORT}\n`;
+      writeFileSync(join(folder, 'setup'), script, { mode: 0o755 });
+      const lines = [
+        'FROM web:1',
+        'COPY setup /bin/',
+        'EXPOSE 5432',
+        'ENTRYPOINT ["setup"]',
+        'CMD ["serve"]',
+      ];
+      writeFileSync(join(folder, 'Dockerfile'), lines.join('\n'));
+      await cluster.docker('m1', 'build', '-t', 'db:1', folder);
+      const image = 'image: "db:1", init: true, restart: always';
+      const client = `client: {${image}, volumes: [/dumps], command: sleep 999}`;
+      t.regex(await deploy(`db: {${image}, volumes: ["data:/data"]}, ${client}`, '1', '--detach'), /exit 0$/);
+      const FORMAT = ['--no-trunc', '--format', '{{.CurrentState}} {{.Error}}'];
+      const tasksOf = (name: string) => cluster.docker('m1', 'service', 'ps', ...FORMAT, name);
+      await waitFor('the client is ready', async () => /^Running/.test(await tasksOf('shop_client')));
+      await waitFor('db has a reason or runs', async () =>
+        /^Running|importing/.test(await tasksOf('shop_db')),
+      );
+      t.regex(await tasksOf('shop_db'), /^Starting.*may be importing data/);
+      await inDb('touch /go');
+      t.regex(await shoal(['stack', 'wait', 'shop']), /succeeded.*exit 0$/s);
+      t.is(await inDb('cat /data/rows'), '1\n2\nexit 0');
+    });
+  },
+);
+
 test.serial('lifecycle: a first start that has written nothing leaves no danger', async (t) => {
   t.timeout(TEST_MS_MAX);
   await withSharedPair(t, async (cluster) => {

@@ -17,6 +17,8 @@ class Lab implements Disposable {
   readonly sidecars: EventEmitter;
   readonly #ended = new AbortController();
   listens = true;
+  imagePorts = [80];
+  isInEntrypoint = true;
   isBusy = false;
   outcome: unknown;
 
@@ -28,6 +30,9 @@ class Lab implements Disposable {
       summary,
       withLabel: () => [summary()],
       counters: () => ({ cpuNs: this.isBusy ? this.clock.monotonicMs() * 1e5 : 0 }),
+      imagePorts: async () => this.imagePorts,
+      hasListener: async () => this.listens,
+      isInEntrypoint: () => this.isInEntrypoint,
       wait: () => this.exit.promise,
       markNotReplaced: () => undefined,
       waitUntilHealthy: async () => undefined,
@@ -80,6 +85,25 @@ test('lifecycle: a first start outlasts its health check and its ports, and is r
   await lab.stay('healthy', 1);
   t.like(lab, { outcome: 'ready', state: { Running: true } });
   t.like(lab.controller.info(), { fault: undefined, openPorts: ['80/tcp'] });
+});
+
+for (const lifecycle of [{ isFirstStart: true }, { isNewVersion: true }])
+  for (const end of [{ listens: true }, { isInEntrypoint: false }])
+    test(`lifecycle: under ${Object.keys(lifecycle)}, a healthy database imports until ${JSON.stringify(end)}`, async (t) => {
+      using lab = Object.assign(new Lab(lifecycle), { imagePorts: [5432], listens: false });
+      lab.begin('start');
+      await lab.stay('healthy', 0.5);
+      t.is(lab.outcome, undefined);
+      Object.assign(lab, end);
+      await lab.stay('healthy', 0.05);
+      t.is(lab.outcome, 'ready');
+    });
+
+test('lifecycle: the entrypoint script of a worker does not delay its first start', async (t) => {
+  using lab = Object.assign(new Lab({ isFirstStart: true }), { listens: false });
+  lab.begin('start');
+  await lab.stay('healthy', 0.001);
+  t.is(lab.outcome, 'ready');
 });
 
 for (const step of ['start', 'wait'] as const)
