@@ -1,5 +1,5 @@
 import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
-import { codeOf, messageOf, subcodeOf } from '#proto/base/errors.ts';
+import { codeOf, messageOf, refused, subcodeOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { dataMountsOf } from '#proto/types/dangers.ts';
@@ -123,6 +123,8 @@ interface Context extends PinModules, PinRequest {
   readonly signal: AbortSignal | undefined;
 }
 
+type Before = Pick<Service, 'spec' | 'update' | 'updatedAtMs'>;
+
 type Outcome = { readonly found: ResolvedImage; readonly pinned: PinnedImage } | { readonly error: unknown };
 
 /**
@@ -147,11 +149,11 @@ export async function pinImage(
 
 /**
  * Pins the image of an updated service. The tag is resolved again if the user specified the image, or if the update replaces
- * the tasks anyway (Docker also pulls the tag for new containers). Otherwise the current digest stays. Throws like
- * `pinImage` if the tag is new to the service.
+ * the tasks anyway (Docker also pulls the tag for new containers). Otherwise the current digest stays. A service with data
+ * gets another image only if the user has specified it. Throws like `pinImage` if the tag is new to the service.
  */
 export async function repinImage(
-  before: Pick<Service, 'spec' | 'updatedAtMs'>,
+  before: Before,
   after: ServiceSpec,
   modules: PinModules,
   signal?: AbortSignal,
@@ -166,7 +168,10 @@ export async function repinImage(
   if (name.digest !== undefined || request.image === 'unpinned')
     return await pinImage(task, modules, signal, request);
   const current = currentPin(was, name);
-  if (!isResolvedAgain(before.spec, after, request)) {
+  const isAsked = asksForImage(before, after, request);
+  const isGuarded = !isAsked && dataMountsOf(before.spec).length > 0;
+  const replacesTasks = !sameValue(runPart(was), runPart(task));
+  if (!isAsked && (!replacesTasks || (isGuarded && request.image === 'unnamed'))) {
     if (current === undefined) return { task, warnings: [] };
     const warnings = request.image === 'untold' ? await movedWarnings(task, name, current, context) : [];
     return { task: { ...task, pinned: current }, warnings };
@@ -177,6 +182,7 @@ export async function repinImage(
     current !== undefined && isOlderThan(before.updatedAtMs, outcome)
       ? { task: { ...task, pinned: current }, warnings: [keptWarning(current, outcome)] }
       : withOutcome(task, outcome, context);
+  if (isGuarded && current && result.task.pinned) refuseMovedTag(after, current, result.task.pinned);
   const showsDigest = request.image === 'untold' && was.container.image.includes('@');
   return showsDigest ? { ...result, task: withVisibleDigest(result.task) } : result;
 }
@@ -219,15 +225,20 @@ function hasTag({ container }: TaskSpec, tag: ImageName): boolean {
   return name !== undefined && name.digest === undefined && pinnedName(name, '') === pinnedName(tag, '');
 }
 
-function isResolvedAgain(before: ServiceSpec, after: ServiceSpec, { image }: PinRequest): boolean {
-  // A newer image may convert data for good, so it is no side effect of another change.
-  const isSameName = before.task.container.image === after.task.container.image;
-  if (image === 'unnamed' && isSameName && dataMountsOf(before).length > 0) return false;
-  if (image === 'named' || !sameValue(runPart(before.task), runPart(after.task))) return true;
-  // If an update changes nothing, the user must have passed `--image` with the same tag.
-  const { pinned: _, ...task } = before.task;
-  return (
-    image === 'untold' && sameValue(withAuth({ ...before, task }, undefined), withAuth(after, undefined))
+/** Whether the user has asked for the image to which the tag points now. */
+function asksForImage({ spec, update }: Before, after: ServiceSpec, { image }: PinRequest): boolean {
+  if (image === 'named' || spec.task.container.image !== after.task.container.image) return true;
+  // An update without a change has passed `--image` with the same tag, or resumes a paused update.
+  const { pinned: _, ...task } = spec.task;
+  const isUnchanged = sameValue(withAuth({ ...spec, task }, undefined), withAuth(after, undefined));
+  return image === 'untold' && isUnchanged && !update?.state.endsWith('paused');
+}
+
+/** A newer image may convert data for good, and keeping the old one may ignore an `--image`. Only the user can choose. */
+function refuseMovedTag({ name, task }: ServiceSpec, current: PinnedImage, newest: PinnedImage): void {
+  if (current.image === newest.image) return;
+  throw refused(
+    `service ${name} has data, and its tag ${task.container.image} now points to another image, which may convert the data. Name the image that you mean: --image ${current.image} keeps the present one, and --image ${newest.image} takes the new one`,
   );
 }
 
@@ -300,7 +311,7 @@ async function movedWarnings(
   if ('error' in outcome || outcome.found.mayHaveMoved) return [keptWarning(current, outcome)];
   if (outcome.pinned.image === current.image) return [];
   return [
-    `the service keeps image ${current.image}, although its tag now has digest ${outcome.found.digest}: to run that image, update the service with --force`,
+    `the service keeps image ${current.image}, although its tag now has digest ${outcome.found.digest}: to run that image, update the service with --image ${outcome.pinned.image}`,
   ];
 }
 

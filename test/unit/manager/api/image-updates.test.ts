@@ -20,7 +20,7 @@ async function labWith(image: string): Promise<ApiLab> {
   return lab;
 }
 
-/** Sends the spec back, as clients do, and returns the warnings. */
+/** Sends the spec back, as clients do, and returns the refusal or the warnings. */
 async function update(
   lab: ApiLab,
   query: string,
@@ -35,7 +35,8 @@ async function update(
     TaskTemplate: { ...Spec.TaskTemplate, ...task, ContainerSpec },
   };
   const { body } = await lab.call('POST', `/services/web/update?version=${Version.Index}&${query}`, spec);
-  return ((body as { Warnings: string[] | null }).Warnings ?? []).join('\n');
+  const { message, Warnings } = body as { message?: string; Warnings?: string[] | null };
+  return message ?? (Warnings ?? []).join('\n');
 }
 
 function running(lab: ApiLab): string | undefined {
@@ -60,7 +61,21 @@ test('client 29, a spec without a digest: an update without changes resolves the
   await using lab = await labWith('nginx:1');
   t.is(await update(lab, CLIENT_29, { Labels: { a: '1' } }), '');
   lab.images.known.set('nginx:1', SECOND);
-  t.regex(await update(lab, CLIENT_29, { Labels: { a: '2' } }), /keeps image .* --force/);
+  t.regex(await update(lab, CLIENT_29, { Labels: { a: '2' } }), /keeps image .* --image nginx:1@sha256:b+$/);
+  t.is(running(lab), DIGEST);
+  t.is(await update(lab, CLIENT_29, { Image: 'nginx:1' }), '');
+  t.is(running(lab), SECOND);
+});
+
+test('a service with data gets the image of a moved tag only if the user asks for it', async (t) => {
+  await using lab = await ApiLab.open();
+  const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+  await lab.create({ Name: 'web', TaskTemplate: { ContainerSpec: { Image: 'nginx:1', Mounts } } });
+  t.is(await update(lab, CLIENT_29, { ForceUpdate: 1 }), '');
+  lab.images.known.set('nginx:1', SECOND);
+  for (const query of [CLIENT_29, ''])
+    t.regex(await update(lab, query, { ForceUpdate: 2 }), /has data.*@sha256:a+ keeps.*@sha256:b+ takes/);
+  t.is(await update(lab, 'registryAuthFrom=spec', { ForceUpdate: 2 }), '');
   t.is(running(lab), DIGEST);
   t.is(await update(lab, CLIENT_29, { Image: 'nginx:1' }), '');
   t.is(running(lab), SECOND);

@@ -48,6 +48,15 @@ test('platforms: an update keeps those of an unchanged image with a digest', asy
   t.deepEqual(task.pinned, pinned);
 });
 
+test('an update that resumes a paused one keeps the image', async (t) => {
+  const pinned = { image: `app:1@${DIGEST}` };
+  const spec: ServiceSpec = { name: 'web', mode: { kind: 'global' }, task: TASK };
+  const update = { state: 'paused' } as never;
+  const before = { spec: { ...spec, task: { ...TASK, pinned } }, update, updatedAtMs: 0 };
+  const given = modules(async () => ({ digest: `sha256:${'f'.repeat(64)}`, platforms: [] }));
+  t.deepEqual((await repinImage(before, spec, given, undefined, { image: 'untold' })).task.pinned, pinned);
+});
+
 test('pinning: a registry that does not answer in time leaves the image unpinned', async (t) => {
   const given = modules(() => new Promise(() => undefined));
   const pinning = pinImage(TASK, given);
