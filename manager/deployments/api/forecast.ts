@@ -15,7 +15,9 @@ import { desiredOf } from '../../orchestrator/rollout/readiness.ts';
 import { mustRun, placedCountOf, slotsWithoutRoom } from '../../orchestrator/rollout/room.ts';
 import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
 import type { Slot } from '../../orchestrator/slots.ts';
+import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
+import { awaitedMoveOf } from '../../orchestrator/volumes/operations/update-moves.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
@@ -32,7 +34,7 @@ const WAITING_LABELS: readonly string[] = [
 export interface StackForecast {
   /** False if the forecast ended before the services had converged. */
   readonly isComplete: boolean;
-  /** One for each written service with a task that finds no node, unless the service loses no replica by that. */
+  /** One for each written service with a task or volume that finds no node, unless the service loses no replica by that. */
   readonly problems: readonly StackProblem[];
 }
 
@@ -121,13 +123,29 @@ async function placementProblems(
   for (const state of states) {
     const waiting = waitingTaskOf(state, keepsReplicas(before, state) ? slotsWithoutRoom(state) : []);
     const isTaskless = lacksTasksToJudge(state);
-    if (waiting || isTaskless) usage ??= await countedUsage(after);
+    const mayMove = outdatedSlots(state).some(({ key }) => state.awaitsMove(key));
+    if (waiting || isTaskless || mayMove) usage ??= await countedUsage(after);
     const problem =
       waiting && usage ? unplacedProblem(state, waiting, usage, stack) : cpuLimitProblem(state, stack);
     if (problem) problems.push(problem);
+    else if (mayMove && usage) problems.push(...moveProblems(state, usage, stack, nowMs));
     if (isTaskless && usage) problems.push(...unfitProblems(state, usage, stack, nowMs));
   }
   return problems;
+}
+
+/** An update creates no task until the volumes have moved, so no pending task shows that it cannot succeed. */
+function moveProblems(
+  state: ServiceState,
+  usage: CountedNodes,
+  stack: string,
+  nowMs: number,
+): StackProblem[] {
+  const { spec, update } = state.service;
+  const move = update && awaitedMoveOf(state, update, { nowMs, usage });
+  if (move === undefined || !Number.isFinite(move.failsAtMs)) return [];
+  const place = { service: spec.name, key: keyOf(rejectionsOf(state, usage), state) };
+  return [problemAt(stack, place, withoutOptions(move.message))];
 }
 
 function unfitProblems(

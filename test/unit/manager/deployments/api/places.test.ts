@@ -2,6 +2,8 @@ import test from 'ava';
 import type { NodeSurvey } from '#manager/control/preparation/places/survey.ts';
 import { newDeployment } from '#manager/deployments/control/deployments.ts';
 import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
+import type { Change } from '#manager/store/changes.ts';
+import { withoutStoredFields } from '#manager/store/unstored.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
@@ -49,6 +51,20 @@ test('places: the plan names the setting that keeps a folder on each node', asyn
     t.regex(String(Places), new RegExp(`each node has its own directory.*because of ${reason}$`));
     t.is(new Set(Services[0]?.Tasks.map(({ To }) => To)).size, 3, reason);
   }
+});
+
+test('places: a constraint that leaves a volume no node to move to is refused', async (t) => {
+  await using lab = await openLab();
+  const on = (name: string) => ({ Services: [user('db', UPLOADS, { on: name })] });
+  await lab.deploy(on('w1'));
+  const volumes = [...lab.view.volumes.all()].map(withoutStoredFields);
+  lab.store.write(
+    volumes.map(
+      (row) => ({ kind: 'putVolume', volume: { ...row, data: { ...row.data, state: 'ready' } } }) as Change,
+    ),
+  );
+  t.deepEqual(await lab.problems(on('w2')), []);
+  t.regex(String(await lab.problems(on('typo'))), /placement.constraints: .*shop_uploads cannot move/);
 });
 
 test('places: users of one volume whose constraints contradict each other are refused', async (t) => {
