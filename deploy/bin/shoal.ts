@@ -1,6 +1,6 @@
 import { errorMonitor } from 'node:events';
 import { isClosedPipe } from '#proto/base/errors.ts';
-import { loadProgram, neededBy, UnknownCommand } from '../machine/program.ts';
+import { loadProgram, neededBy, UnknownCommand, withHelpAsOption } from '../machine/program.ts';
 
 process.stdout.on('error', () => process.exit());
 // This listener stays when `exec` and `run` replace the one above.
@@ -13,8 +13,9 @@ process.stdout.on('error', () => process.exit());
 });
 
 try {
-  const create = await loadProgram(neededBy(process.argv.slice(2)));
-  await create()
+  const words = process.argv.slice(2);
+  const shoal = (await loadProgram(neededBy(words)))();
+  await shoal
     .hook('preSubcommand', async (program) => {
       if (process.stdout.isTTY)
         await (await import('../machine/guesses/beside-project.ts')).maybeExplain(program.args);
@@ -27,7 +28,7 @@ try {
       if (command.parent?.name() === 'volume')
         await (await import('../cli/volume/short-names.ts')).completeVolumeNames(command);
     })
-    .parseAsync();
+    .parseAsync(withHelpAsOption(shoal, words), { from: 'user' });
 } catch (error) {
   console.error((await import('../cli/error-text.ts')).errorText(error));
   if (error instanceof UnknownCommand) {

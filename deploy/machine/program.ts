@@ -36,6 +36,16 @@ export function neededBy(words: readonly string[]): (path: string) => boolean {
   };
 }
 
+/** Turns `help GROUP VERB` into `GROUP VERB --help`. commander's own `help` reads only one word. */
+export function withHelpAsOption(program: Command, words: readonly string[]): readonly string[] {
+  const [first, ...path] = words;
+  const command = path.reduce<Command | undefined>(
+    (group, word) => group && subcommandOf(group, word),
+    program,
+  );
+  return first === 'help' && path.length > 1 && command ? [...path, '--help'] : words;
+}
+
 /**
  * Loads the commands and aliases that `isNeeded` names, and returns a function that creates `shoal`. The other commands only
  * have their name in the help.

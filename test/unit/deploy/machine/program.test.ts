@@ -4,7 +4,7 @@ import { examplesOf, fullName } from '#deploy/cli/help/examples.ts';
 import { wrapShellLine } from '#deploy/cli/help/layout.ts';
 import { pathOf, subcommandOf, treeOf } from '#deploy/cli/help/tree.ts';
 import { ALIASES } from '#deploy/machine/aliases.ts';
-import { loadProgram, neededBy } from '#deploy/machine/program.ts';
+import { loadProgram, neededBy, withHelpAsOption } from '#deploy/machine/program.ts';
 import { cliPage } from '#deploy/package/manual/cli-page.ts';
 import { clientCommand } from '#deploy/package/manual/client-command.ts';
 import { leafCommands } from '#deploy/package/manual/man-pages.ts';
@@ -20,6 +20,12 @@ test('shoal: commands have the same other names as in docker’s client', (t) =>
     t.true(found.length >= 5);
     t.true(found.every((command) => command.aliases().includes(alias)));
   }
+});
+
+test('shoal: help takes the verb of a group, and runs no command', (t) => {
+  const read = (line: string): string => withHelpAsOption(clientCommand(), line.split(' ')).join(' ');
+  t.is(read('help swarm update'), 'swarm update --help');
+  for (const line of ['help swarm', 'help run web -- ls', 'service ls']) t.is(read(line), line);
 });
 
 const LIST_NAMES = ['ls', 'ps', 'history', 'audit', 'schedule'];
