@@ -39,7 +39,7 @@ export async function followProgress(client: Client, id: string, opts: ProgressO
   );
   const { Service, Result, Cause, RolledBack, UpdateStatus } = last;
   if (Result !== 'succeeded' && UpdateStatus?.State.endsWith('paused'))
-    throw failure(`update ${UpdateStatus.State}: ${withCause(UpdateStatus.Message, Cause)}`);
+    throw failure(`service ${Service}: ${withCause(UpdateStatus.Message, Cause)}`);
   if (RolledBack && !isOld(last) && (earlierVersion !== undefined || first.Result === undefined))
     throw failure(
       `the update failed, and service ${Service} was rolled back to ${before}: ${withCause(UpdateStatus?.Message ?? '', RolledBack)}`,
@@ -110,10 +110,10 @@ function readRollout(client: Client, id: string, query: Record<string, string>):
   return callApi(client, 'GET /shoal/services/{id}/rollout', { id, query });
 }
 
-/** For example `service web: updating, 2 of 3 tasks run`. */
+/** For example `service web: updating, 2 of 3 tasks are replaced`. Old tasks do not count, although they serve. */
 function progressLine({ Service, Activity, Ready, Desired, WaitsFor }: RolloutView): string {
   const detail = WaitsFor === undefined ? '' : `; ${harmless(WaitsFor)}`;
   return Activity === 'running-job'
     ? `job ${Service}: waiting for its end, ${Ready} of ${Desired} tasks have completed${detail}`
-    : `service ${Service}: ${ACTIVITIES[Activity]}, ${Math.min(Ready, Desired)} of ${Desired} tasks run${detail}`;
+    : `service ${Service}: ${ACTIVITIES[Activity]}, ${Math.min(Ready, Desired)} of ${Desired} tasks ${Activity === 'starting' ? 'run' : 'are replaced'}${detail}`;
 }

@@ -64,7 +64,7 @@ function roomFor({ FittingNodes, Refusals, Memory }: ServiceExplanation): string
   if (roomy) return `room on ${roomy.join(', ')}${shortage ? `; ${shortage}` : ''}`;
   if (shortage) return `${shortage}; it would start there anyway`;
   // For a global service, nodes that already run its task count neither as fitting nor as refusing.
-  return Refusals.length > 0 ? 'no node has room' : 'every node has one';
+  return Refusals.length > 0 ? 'no node can run it' : 'every node has one';
 }
 
 function refusalLine({ Reason, Remedy, Sufficient }: RefusalView): string {

@@ -75,7 +75,7 @@ export async function retireNode(address: string, name: string, opts: RetireOpts
     await removeNode(client, node.ID);
   });
   console.log(
-    `${nameOf(node)} is retired: it is no node any more, and ${server.name} has neither Shoal nor its data.`,
+    `${nameOf(node)} is retired: it is no node any more, and ${server.name} has neither Shoal nor its data. The files of bind mounts are still there.`,
   );
   await warnOfStandbys(retiring, nodes.length - 1);
 }

@@ -52,7 +52,7 @@ test('progress: a task that has ended and is not restarted ends the wait', async
 
 test('progress: an update that is paused or rolled back fails the command, and a later one without a change succeeds', async (t) => {
   await t.throwsAsync(write(deployed(spec('web:1')), spec('web:bad')), {
-    message: /^update paused: update paused due/,
+    message: /^service shop_web: update paused due/,
   });
   const sim = deployed(spec('web:1'));
   await t.throwsAsync(write(sim, spec('web:bad', { update: { failureAction: 'rollback' } })), {

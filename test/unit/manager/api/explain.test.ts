@@ -52,7 +52,7 @@ test('explain: a waiting task names for each reason the nodes and the smallest c
     'web.2 on local-manager (running): fits, and no other node can take the task now',
     'web.3 has no node (pending): no node fits',
     '',
-    'One more task of web: no node has room',
+    'One more task of web: no node can run it',
     '  insufficient resources on 2 nodes: 1.25GiB of memory not free\n    would help: lower --reserve-memory to 768MiB or add a node',
     '  1 node not available for new tasks: down\n    would help: start w2',
   ]);
@@ -134,7 +134,7 @@ test('explain: a constraint that cannot be read, as an older release may have st
   const spec = { name: 'web', mode: { kind: 'replicated', replicas: 1 }, task } as const;
   await lab.write({ kind: 'putService', service: { id: 'service-web' as ServiceId, spec } });
   const [, , room, reason] = await explain(lab);
-  t.is(room, 'One more task of web: no node has room');
+  t.is(room, 'One more task of web: no node can run it');
   t.regex(
     reason ?? '',
     /constraint expected one operator.*\n {4}would help: correct it with docker service update/,
