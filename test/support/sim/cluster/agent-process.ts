@@ -7,7 +7,7 @@ import { Session } from '#agent/session/session.ts';
 import { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
-import { Worker } from '#agent/worker/worker.ts';
+import { type TaskRecords, Worker } from '#agent/worker/worker.ts';
 import { absenceAnnouncer } from '#deploy/node/swarm/volumes/departure.ts';
 import { Conditions } from '#proto/base/conditions.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -33,11 +33,19 @@ export interface AgentModules extends Pick<RunnerModules, 'ledger'>, KeeperModul
   readonly memory?: SimMemory | undefined;
 }
 
+function recordsOf({ records }: SimNode, { owner }: AgentModules): TaskRecords {
+  return {
+    all: () => [...records.values()],
+    put: (record) => void (owner.gone || records.set(record.task.id, record)),
+    delete: (taskId) => void (owner.gone || records.delete(taskId)),
+    committed: async () => undefined,
+  };
+}
+
 /** Starts the agent of a node's daemon, connected as in deploy/node/swarm/agent.ts. It ends with its owner. */
 export function startAgent(node: SimNode, modules: AgentModules): void {
   const { owner, clock, random, log, dialer, memory } = modules;
   const executor = executorFor(node, modules);
-  const { records } = node;
   const write = async (known: SimNode['managers']): Promise<void> => {
     if (!owner.gone) node.managers = known;
   };
@@ -51,12 +59,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   const worker = new Worker({
     ...{ clock, log, executor, gate },
     hostname: node.name,
-    records: {
-      all: () => [...records.values()],
-      put: (record) => void (owner.gone || records.set(record.task.id, record)),
-      delete: (taskId) => void (owner.gone || records.delete(taskId)),
-      committed: async () => undefined,
-    },
+    records: recordsOf(node, modules),
     refusal: () => conditions.list().find(isBarring)?.message,
     report: (taskId, status) => session?.report(taskId, status),
   });
